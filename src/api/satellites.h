@@ -23,8 +23,9 @@ struct ListedScope {
   std::vector<ScopePrefix> read{};
   std::vector<unsigned> local_dbs{};
   std::vector<std::string> upstreams{};
+  std::optional<std::uint64_t> forget_after_ms{};
   std::uint64_t satellites = 0;  // Without those that were removed.
-  STARLING_FIELDS(name, db, read, local_dbs, upstreams, satellites)
+  STARLING_FIELDS(name, db, read, local_dbs, upstreams, forget_after_ms, satellites)
 };
 
 struct ScopeList {
@@ -33,19 +34,13 @@ struct ScopeList {
   STARLING_FIELDS(type, scopes)
 };
 
-enum class SatelliteInvitationState : std::uint8_t { open, used, expired, revoked };
-constexpr auto spellings(SatelliteInvitationState) {
-  return std::to_array<std::string_view>({"open", "used", "expired", "revoked"});
-}
-
 struct ListedSatelliteInvitation {
   std::string id{};
-  Code<SatelliteInvitationState> state{};
   std::string scope{};
   std::optional<std::string> name{};          // Empty: any number of hosts may use it.
   std::optional<std::uint64_t> expires_ms{};  // Empty: never.
   std::uint64_t hosts = 0;                    // How many have used it.
-  STARLING_FIELDS(id, state, scope, name, expires_ms, hosts)
+  STARLING_FIELDS(id, scope, name, expires_ms, hosts)
 };
 
 struct SatelliteInvitationList {
@@ -67,8 +62,9 @@ struct ListedSatellite {
   std::optional<std::string> release{};
   // How long ago. Empty if it is unknown, or the satellite is connected to another member.
   std::optional<std::uint64_t> last_contact_ms{};
-  bool contested = false;  // A second host has claimed this name, and is refused.
-  STARLING_FIELDS(name, scope, state, member, release, last_contact_ms, contested)
+  std::string invitation{};  // The id of the one that has admitted it.
+  bool contested = false;    // A second host has claimed this name, and is refused.
+  STARLING_FIELDS(name, scope, state, member, release, last_contact_ms, invitation, contested)
 };
 
 struct SatelliteList {

@@ -29,7 +29,7 @@ inline constexpr std::size_t seed_probes_max = 8;
 inline constexpr std::size_t seed_addresses_max = 4096;
 
 // Several times what the largest fleet needs, with all its removed hosts and invitations.
-inline constexpr std::size_t satellite_documents_bytes_max = 64 * 1024 * 1024;
+inline constexpr std::size_t satellite_documents_max = 256 * 1024;
 // The default upstreams of a scope. A satellite waits some seconds for each that does not answer.
 inline constexpr std::size_t own_upstream_addresses_max = 4;
 

@@ -3,65 +3,65 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <map>
 #include <memory>
-#include <set>
 #include <utility>
 
 #include "app/governance/governed.h"
 #include "app/limits.h"
-#include "app/runtime/submit_job.h"
+#include "core/hex.h"
 #include "identity/satellite_invitation.h"
 #include "net/address.h"
 #include "reports/findings.h"
+#include "text/words.h"
 
 namespace starling::app {
 namespace {
 
-using policy::SatelliteState;
 using satellite::Refusal;
 using SatelliteAct = resp::SatelliteOrder::Act;
 
-// Blocks. A partial directory could lack a removal, so there is all of it or an error.
-core::Result<policy::SatelliteDirectory> read_satellites(const ports::Store& store,
-                                                         std::uint64_t now_ms) {
-  policy::SatelliteDirectory directory;
-  std::size_t bytes = 0;
-  const auto add = [&](const std::string& key, const core::Record& record) {
-    directory.add(key, record.value, record.head.stamp.hlc);
-    bytes += key.size() + record.value.size();
-    return bytes <= limits::satellite_documents_bytes_max;
-  };
-  STARLING_TRY(visit_kind(store, policy::satellite_documents, now_ms, add));
-  if (bytes <= limits::satellite_documents_bytes_max) return directory;
-  return core::fail(core::Errc::over_limit, "there are too many");
+std::string within_satellites(const std::string& key) {
+  return key.substr(std::string_view{policy::satellite_documents}.size());
+}
+
+std::unexpected<core::Error> refuse_satellite_order(std::string why) {
+  return core::fail(core::Errc::refused, std::move(why));
 }
 
 }
 
 void SatelliteOffice::begin() {
   parts_.acceptor.use(*this);
-  on_read(read_satellites(parts_.store, now_ms()));
+  parts_.node.follow_stored(std::bind_front(&SatelliteOffice::on_stored, this));
+  load();
 }
 
 void SatelliteOffice::on_time(const node::Status& status) {
   if (!status.is_running()) return;
-  if (!is_reading_ && status.document_changes != changes_read_) {
-    read();
-    if (is_reading_) changes_read_ = status.document_changes;
-  }
+  // If node time has gone back, documents that had expired count again.
+  if (!is_complete_ || now_ms() < expired_up_to_ms_) load();
   observe_members(status);
-  if (directory_.scopes().empty()) return;
-  follow_conflict_rules();
+  if (const auto expired_ms = directory_.erase_expired(now_ms())) {
+    expired_up_to_ms_ = std::max(expired_up_to_ms_, expired_ms);
+    needs_review_ = true;
+  }
+  auto rules = policy::rules_of(parts_.documents.precedents, {}, now_ms()).by_prefix;
+  needs_review_ |= rules != conflict_rules_;
+  conflict_rules_ = std::move(rules);
+  if (std::exchange(needs_review_, false)) parts_.acceptor.review_links();
   observe_links();
-  counts_ = reports::count_satellites(view());
-  if (status.is_ready()) publish_reports();
+  counts_ = reports::count_satellites({directory_, presence_, now()}, status.max_ttl_seconds);
+  if (!status.is_ready() || !is_complete_ || !check_may_change()) return;
+  if (auto due = presence_.take_due_documents(now()); !due.empty())
+    write(std::move(due), false, [](bool) {});
 }
 
 std::optional<reports::SatelliteMetrics> SatelliteOffice::metrics() const {
-  if (counts_.in_sync + counts_.behind + counts_.away + counts_.removed == 0) return std::nullopt;
+  if (directory_.hosts().empty() && !counts_.problem) return std::nullopt;
   const auto& counters = parts_.acceptor.counters();
   auto metrics = counts_;
-  metrics.links = links_.size();
+  metrics.links = presence_.links();
   metrics.traffic = counters.traffic;
   metrics.refused = counters.refused;
   metrics.postponed = counters.postponed;
@@ -76,99 +76,93 @@ std::optional<std::string> SatelliteOffice::scope_in(core::Space database) const
   return std::nullopt;
 }
 
-policy::ClusterEra SatelliteOffice::era() const {
+policy::SatelliteDirectory::Circumstances SatelliteOffice::circumstances() const {
   const auto expulsions = expulsions_in(parts_.node.roster());
-  return {parts_.secure_peers.cluster(), expulsions.count, expulsions.digest};
+  return {{parts_.secure_peers.cluster(), expulsions.count, expulsions.digest}, now_ms()};
 }
 
-std::uint64_t SatelliteOffice::now_ms() const {
-  return static_cast<std::uint64_t>(parts_.node.time(parts_.loop.now()).ms);
+core::Now SatelliteOffice::now() const {
+  return {parts_.loop.now().instant, parts_.node.time(parts_.loop.now())};
 }
 
-reports::SatelliteView SatelliteOffice::view() const {
-  const auto now = parts_.loop.now();
-  return {directory_, presence_, live_members_, {now.instant, parts_.node.time(now)}};
+void SatelliteOffice::log(core::Severity severity, std::string text) const {
+  parts_.notice({severity, "satellites", std::move(text)});
 }
 
 // ---- documents ----------------------------------------------------------------------------------
 
-void SatelliteOffice::read() {
-  own_writes_.clear();
-  is_reading_ = submit_job(
-      parts_.workers,
-      [&store = parts_.store, now = now_ms()] { return read_satellites(store, now); },
-      [this](core::Result<policy::SatelliteDirectory> directory) {
-        is_reading_ = false;
-        on_read(std::move(directory));
-      });
+void SatelliteOffice::load() {
+  directory_ = {};
+  expired_up_to_ms_ = 0;
+  const auto add = [this](const std::string& key, const core::Record& record) {
+    const auto& head = record.head;
+    directory_.put({within_satellites(key), record.value, head.expiry_ms}, head.stamp.hlc);
+    return directory_.size() < limits::satellite_documents_max;
+  };
+  const auto read = visit_kind(parts_.store, policy::satellite_documents, 0, add);
+  is_complete_ = read && directory_.size() < limits::satellite_documents_max;
+  needs_review_ = true;
+  if (is_complete_) return;
+  log(core::Severity::alarm, "could not read the documents about satellites: " +
+                                 (read ? "there are too many" : read.error().detail));
 }
 
-void SatelliteOffice::on_read(core::Result<policy::SatelliteDirectory> read) {
-  if (!read) {
-    return parts_.notice({core::Severity::alarm, "satellites",
-                          "could not read the documents about satellites: " + read.error().detail});
+void SatelliteOffice::on_stored(std::span<const ports::Change> changes) {
+  static const auto prefix = core::begin_of_user_keys(policy::satellite_documents, core::documents);
+  for (const auto& change : changes) {
+    if (!change.key.starts_with(prefix) || !is_complete_) continue;
+    const auto key = within_satellites(core::decode_key(change.key).value_or(prefix));
+    const auto& head = change.after;
+    if (change.is_write() && !head.tombstone) {
+      directory_.put({key, core::Bytes{change.value}, head.expiry_ms}, head.stamp.hlc);
+    } else if (change.is_write() || change.kind == ports::Change::Kind::removal) {
+      directory_.erase(key);
+    }
+    is_complete_ = directory_.size() < limits::satellite_documents_max;
+    needs_review_ |= !key.starts_with("link/");
   }
-  directory_ = *std::move(read);
-  for (const auto& [one, written] : own_writes_) directory_.add(one.key, one.value, written);
-  for (const auto& key : std::exchange(failed_enrolments_, {})) enrolling_.erase(key);
-  for (const auto& [key, host] : enrolling_) directory_.add(host.key, host.value, {});
-  has_read_ = true;
-  follow_conflict_rules();
-  parts_.acceptor.review_links();
 }
 
-void SatelliteOffice::write(const Documents& documents, std::function<void(bool)> done) {
+void SatelliteOffice::write(std::vector<policy::SatelliteDocument> documents, bool needs_space,
+                            std::function<void(bool)> done) {
   node::LocalCall call;
   call.is_write = true;
   call.ack = node::Ack::durable;
-  // An operator must be able to remove a stolen host while the disk is full.
-  call.needs_space = std::ranges::any_of(documents, [](auto& one) { return !one.value.empty(); });
-  for (const auto& one : documents) call.keys.push_back(core::encode_key(one.key, core::documents));
-  call.body = [documents](node::RecordAccess& records) {
-    for (const auto& [key, value, expiry_ms] : documents)
-      records.put(core::encode_key(key, core::documents), value, expiry_ms);
+  call.needs_space = needs_space;
+  for (auto& one : documents) {
+    one.key = core::encode_key(policy::satellite_documents + one.key, core::documents);
+    call.keys.push_back(one.key);
+  }
+  call.body = [documents = std::move(documents)](node::RecordAccess& records) {
+    for (const auto& [key, value, expiry_ms] : documents) records.put(key, value, expiry_ms);
     return core::Bytes{};
   };
-  call.reply_to.answer = [this, documents, done](const node::LocalReply& reply) {
-    const auto* const answer = std::get_if<node::Answer>(&reply);
-    if (answer == nullptr) return done(false);
-    for (const auto& one : documents) {
-      directory_.add(one.key, one.value, answer->written);
-      if (is_reading_) own_writes_.emplace_back(one, answer->written);
-    }
-    done(true);
+  call.reply_to.answer = [done](const node::LocalReply& reply) {
+    done(std::holds_alternative<node::Answer>(reply));
   };
   parts_.driver.deliver(std::move(call));
 }
 
-void SatelliteOffice::follow_conflict_rules() {
-  auto rules = policy::rules_of(parts_.documents.precedents, {}, now_ms()).by_prefix;
-  if (rules == conflict_rules_) return;
-  conflict_rules_ = std::move(rules);
-  parts_.acceptor.review_links();
-}
-
 // ---- admission ----------------------------------------------------------------------------------
 
-// The documents of a backup may lack removals.
+// A part of the documents, or those of a backup, may lack removals.
 bool SatelliteOffice::is_loaded() const {
-  return has_read_ && !parts_.secure_peers.credentials().restored_from;
+  return is_complete_ && !parts_.secure_peers.credentials().restored_from;
 }
 
 core::Result<void> SatelliteOffice::check_may_change() const {
-  const auto refuse = [](std::string why) {
-    return core::fail(core::Errc::refused, std::move(why));
-  };
-  if (parts_.secure_peers.credentials().restored_from)
-    return refuse(std::string{"this node was restored from a backup: "} + reports::restored_advice);
+  if (parts_.secure_peers.credentials().restored_from) {
+    return refuse_satellite_order(std::string{"this node was restored from a backup: "} +
+                                  reports::restored_advice);
+  }
   STARLING_TRY(parts_.secure_peers.check_in_cluster());
-  if (parts_.node.is_loading() || !parts_.node.has_caught_up())
-    return refuse("this node has not caught up with its cluster; see starling status");
-  return {};
+  if (!parts_.node.is_loading() && parts_.node.has_caught_up()) return {};
+  return refuse_satellite_order(
+      "this node has not caught up with its cluster; see starling status");
 }
 
 const policy::InvitationDocument* SatelliteOffice::find_invitation(core::BytesView key) const {
-  const auto found = directory_.invitations().find(identity::id_of_key(key).value);
+  const auto found = directory_.invitations().find(core::to_text(identity::id_of_key(key)));
   const bool is_known = found != directory_.invitations().end() && found->second.key == key;
   return is_known && is_loaded() ? &found->second : nullptr;
 }
@@ -180,175 +174,132 @@ std::optional<core::Bytes> SatelliteOffice::answer_key_of(core::BytesView invita
 
 void SatelliteOffice::enrol(transport::SatelliteApplicant applicant,
                             std::move_only_function<void(Refusal)> done) {
-  const auto& key = applicant.key;
   const auto* const invitation = find_invitation(applicant.invitation);
   if (invitation == nullptr) return done(Refusal::unknown);
-  if (!check_may_change() || enrolling_.contains(key)) return done(Refusal::busy);
-  auto host = directory_.admit(*invitation, key, applicant.wanted_name, era(), now_ms());
+  if (!check_may_change()) return done(Refusal::busy);
+  auto host = directory_.admit(*invitation, core::to_hex(applicant.key), applicant.wanted_name,
+                               member_names_.contains(applicant.wanted_name), circumstances());
   if (!host) {
     // Without the name that the host has chosen, so that the log can fold repeats.
-    parts_.notice({core::Severity::warning, "satellites",
-                   fmt::format("refused a host that has the invitation {}: {}",
-                               core::to_hex(invitation->id), satellite::word_of(host.error()))});
+    log(core::Severity::warning,
+        fmt::format("refused a host that has the invitation {}: {}", core::to_hex(invitation->id),
+                    satellite::word_of(host.error())));
     return done(host.error());
   }
+  if (enrolling_.contains(host->name)) return done(Refusal::busy);
   if (!host->secret.empty()) return done(Refusal::none);
 
-  host->secret = identity::hmac_sha256(invitation->seed, key);
-  const auto document = policy::to_document(*host);
-  // No other host may claim the name while the document is being written.
-  directory_.add(document.key, document.value, {});
-  enrolling_.emplace(key, document);
+  host->secret = identity::hmac_sha256(invitation->seed, applicant.key);
+  enrolling_.insert(host->name);
   const auto tell = std::make_shared<decltype(done)>(std::move(done));
-  write({document}, [this, host = *host, tell](bool is_durable) {
-    if (!is_durable) {
-      failed_enrolments_.push_back(host.key);
-      changes_read_.reset();
-      return (*tell)(Refusal::busy);
-    }
-    enrolling_.erase(host.key);
-    presence_.on_link(host, {.contact_ms = now_ms()}, parts_.loop.now().instant);
-    parts_.notice({core::Severity::info, "satellites",
-                   fmt::format("admitted the satellite {} to the scope {} with the invitation {}",
-                               host.name, host.scope, core::to_hex(host.invitation))});
+  write({policy::to_document(*host)}, true, [this, host = *host, tell](bool is_durable) {
+    enrolling_.erase(host.name);
+    if (!is_durable) return (*tell)(Refusal::busy);
+    log(core::Severity::info,
+        fmt::format("admitted the satellite {} to the scope {} with the invitation {}", host.name,
+                    host.scope, core::to_hex(host.invitation)));
     (*tell)(Refusal::none);
   });
 }
 
 std::optional<transport::KnownSatellite> SatelliteOffice::find(core::BytesView key) const {
-  const auto* const host = is_loaded() ? directory_.host_with(key) : nullptr;
-  if (host == nullptr) return std::nullopt;
-  auto grant = directory_.grant_of(*host);
+  const auto found = directory_.hosts().find(core::to_hex(key));
+  if (found == directory_.hosts().end() || !is_loaded()) return std::nullopt;
+  auto grant = directory_.grant_of(found->second);
   if (grant) grant->conflict_rules = conflict_rules_;
-  return transport::KnownSatellite{host->secret, std::move(grant)};
+  return transport::KnownSatellite{found->second.secret, std::move(grant)};
 }
 
 // ---- links --------------------------------------------------------------------------------------
 
 void SatelliteOffice::on_link_up(const transport::SatellitePeer& peer) {
-  const auto* const host = directory_.host_with(peer.key);
-  if (host == nullptr) return;
-  const Link link{*host, {SatelliteState::behind, peer.release, now_ms()}};
-  presence_.on_link(link.host, link.report, parts_.loop.now().instant);
-  links_.emplace(peer.link, link);
-  parts_.notice({core::Severity::info, "satellites",
-                 fmt::format("the satellite {} has connected from {}", peer.name, peer.address)});
+  presence_.on_link_up(peer.link, core::to_hex(peer.key), peer.release, now());
+  log(core::Severity::info,
+      fmt::format("the satellite {} has connected from {}", peer.name, peer.address));
 }
 
 void SatelliteOffice::on_link_down(const transport::SatellitePeer& peer,
                                    const std::string& reason) {
-  const auto ended = links_.extract(peer.link);
-  if (!ended) return;
-  auto& [host, report] = ended.mapped();
-  report.state = SatelliteState::away;
-  presence_.on_link(host, report, parts_.loop.now().instant);
-  parts_.notice({core::Severity::info, "satellites",
-                 fmt::format("the link to the satellite {} has ended: {}", peer.name, reason)});
+  presence_.on_link_down(peer.link, now());
+  log(core::Severity::info,
+      fmt::format("the link to the satellite {} has ended: {}", peer.name, reason));
 }
 
 void SatelliteOffice::on_copy_refused(const transport::SatellitePeer& peer,
                                       const std::string& address) {
-  parts_.notice({core::Severity::warning, "satellites",
-                 fmt::format("two hosts run as the satellite {0}, at {1} and at {2}; if one is not "
-                             "yours, run starling satellites remove {0}",
-                             peer.name, peer.address, address)});
+  log(core::Severity::warning,
+      fmt::format("two hosts run as the satellite {0}, at {1} and at {2}; if one is not yours, run "
+                  "starling satellites remove {0}",
+                  peer.name, peer.address, address));
 }
 
-std::map<std::string, satellite::LogPosition> SatelliteOffice::observe_links() {
-  const auto now = now_ms();
-  std::map<std::string, satellite::LogPosition> holds;
-  for (const auto& [id, link] : links_) holds[link.host.name] = 0;
-  for (const auto& status : parts_.node.satellite_links()) {
-    const auto found = links_.find(status.link);
-    if (found == links_.end()) continue;
-    auto& [host, report] = found->second;
-    report.state = status.is_in_sync ? SatelliteState::in_sync : SatelliteState::behind;
-    report.contact_ms = now - static_cast<std::uint64_t>(core::ms_of(status.heard_ago));
-    presence_.on_link(host, report, parts_.loop.now().instant);
-    holds[host.name] = status.holds_up_to;
-  }
-  return holds;
+void SatelliteOffice::observe_links() {
+  const auto present = now();
+  for (const auto& link : parts_.node.satellite_links()) presence_.on_link_status(link, present);
 }
 
 void SatelliteOffice::observe_members(const node::Status& status) {
   using enum membership::MemberState;
-  live_members_ = {{parts_.id, status.name}};
-  std::set<core::NodeId> others;
+  std::map<core::NodeId, std::string> live{{parts_.id, status.name}};
+  member_names_ = {status.name};
   for (const auto& member : status.members) {
-    if (member.is_self || !member.is_in_roster) continue;
-    if (member.state != alive && member.state != suspect) continue;
-    live_members_.emplace(member.id, member.name);
-    others.insert(member.id);
+    if (!member.is_in_roster) continue;
+    member_names_.insert(member.name);
+    if (member.state == alive || member.state == suspect) live.emplace(member.id, member.name);
   }
-  presence_.set_live_members(std::move(others));
-}
-
-void SatelliteOffice::publish_reports() {
-  if (is_publishing_ || !check_may_change()) return;
-  const auto due = presence_.take_due_reports(parts_.loop.now().instant);
-  if (due.empty()) return;
-  is_publishing_ = true;
-  write(due, [this](bool) { is_publishing_ = false; });
+  presence_.set_live_members(std::move(live));
 }
 
 // ---- an operator's orders -----------------------------------------------------------------------
 
 void SatelliteOffice::carry_out(const resp::SatelliteOrder& order, const node::OnReply& answer) {
-  if (!has_read_)
-    return answer(node::AdminResult{false, "this node cannot read its satellites; see its log"});
+  const auto refuse = [answer](std::string why) { answer(node::AdminResult{false, why}); };
+  if (!is_complete_) return refuse("this node cannot read its satellites; see its log");
   if (order.is_question()) {
     const auto json = report(order);
-    return answer(node::AdminResult{json.has_value(), json ? *json : json.error().detail});
+    return json ? answer(node::AdminResult{true, *json}) : refuse(json.error().detail);
   }
-  auto change = plan(order);
-  if (!change) return answer(node::AdminResult{false, change.error().detail});
-  write(change->documents, [this, answer, act = order.act, change = *change](bool is_durable) {
-    if (!is_durable) {
-      return answer(
-          node::AdminResult{false, "this node is currently refusing writes; see starling status"});
-    }
-    parts_.notice({core::Severity::info, "satellites",
-                   change.log_text.empty() ? change.reply : change.log_text});
-    if (act != SatelliteAct::invite) parts_.acceptor.review_links();
-    answer(node::AdminResult{true, change.reply});
+  const auto change = plan(order);
+  if (!change) return refuse(change.error().detail);
+  auto logged = change->reply;
+  if (order.act == SatelliteAct::invite) {  // The reply is a secret.
+    const auto id = text::split(change->documents.front().key, '/').back();
+    logged = fmt::format("created the invitation {} to the scope {}", id, order.scope.name);
+  }
+  // An operator must be able to remove a stolen host while the disk is full.
+  write(change->documents, order.can_admit(), [=, this, reply = change->reply](bool is_durable) {
+    if (!is_durable) return refuse("this node is currently refusing writes; see starling status");
+    log(core::Severity::info, logged);
+    parts_.acceptor.review_links();
+    answer(node::AdminResult{true, reply});
   });
 }
 
 core::Result<std::string> SatelliteOffice::report(const resp::SatelliteOrder& order) {
-  if (order.act == SatelliteAct::list_scopes) return reports::scopes_json(view());
+  if (order.act == SatelliteAct::list_scopes) return reports::scopes_json(directory_);
   if (order.act == SatelliteAct::list_invitations)
-    return reports::satellite_invitations_json(view(), era());
-  const auto& scope = order.scope.name;
-  if (!scope.empty()) STARLING_TRY(directory_.find_scope(scope));
-  const auto holds = observe_links();
-  if (order.act == SatelliteAct::list) return reports::satellites_json(view(), scope);
+    return reports::satellite_invitations_json(directory_, circumstances());
+  if (!order.scope.name.empty()) STARLING_TRY(directory_.find_scope(order.scope.name));
+  observe_links();
+  const reports::SatelliteView view{directory_, presence_, now(), order.scope.name};
+  if (order.act == SatelliteAct::list) return reports::satellites_json(view);
   const auto position = order.position != 0 ? order.position : parts_.node.change_log_end();
-  return reports::progress_json(view(), scope, holds, position);
+  return reports::progress_json(view, position);
 }
 
-core::Result<SatelliteOffice::Change> SatelliteOffice::plan(
+core::Result<policy::SatelliteChange> SatelliteOffice::plan(
     const resp::SatelliteOrder& order) const {
   STARLING_TRY(check_may_change());
   if (order.act == SatelliteAct::set_scope) return set_scope(order.scope);
   if (order.act == SatelliteAct::invite) return invite(order);
-  if (order.act == SatelliteAct::remove) return remove(order);
-  if (order.act == SatelliteAct::move) {
-    auto move = STARLING_TRY(directory_.move(order.name, order.scope.name));
-    return Change{{std::move(move)},
-                  fmt::format("{} was moved to the scope {}", order.name, order.scope.name)};
-  }
-  auto revocation = STARLING_TRY(directory_.revoke(order.invitation));
-  return Change{{std::move(revocation)},
-                fmt::format("the invitation {} was revoked; hosts that used it remain satellites",
-                            core::to_hex(order.invitation))};
+  if (order.act == SatelliteAct::revoke) return directory_.revoke(order.invitation, now_ms());
+  if (order.act == SatelliteAct::move) return directory_.move(order.name, order.scope.name);
+  return directory_.remove(order.name, order.expels, circumstances());
 }
 
-// An equal scope is written again. After a restore, satellites may hold a later version than ours.
-core::Result<SatelliteOffice::Change> SatelliteOffice::set_scope(
+core::Result<policy::SatelliteChange> SatelliteOffice::set_scope(
     policy::ScopeDocument scope) const {
-  const auto refuse = [](std::string why) {
-    return core::fail(core::Errc::refused, std::move(why));
-  };
+  const auto refuse = refuse_satellite_order;
   if (scope.addresses.empty()) {
     scope.addresses = parts_.address.all();
     scope.addresses.resize(std::min(scope.addresses.size(), limits::own_upstream_addresses_max));
@@ -359,7 +310,6 @@ core::Result<SatelliteOffice::Change> SatelliteOffice::set_scope(
     if (net::parse_host_port(address) && !address.contains('@') && !address.contains(',')) continue;
     return refuse("an upstream must be the HOST:PORT on which a member listens for peers");
   }
-  auto document = STARLING_TRY(directory_.set_scope(scope));
   const auto status = parts_.node.status(parts_.loop.now(), node::Node::Members::none);
   if (status.max_ttl_seconds[scope.database] != 0) {
     return refuse(fmt::format(
@@ -367,14 +317,10 @@ core::Result<SatelliteOffice::Change> SatelliteOffice::set_scope(
         "starling kv max-ttl none --db {0}",
         scope.database));
   }
-  const auto known = directory_.find_scope(scope.name);
-  const auto* const outcome = !known             ? "was created"
-                              : scope == **known ? "is unchanged"
-                                                 : "was changed";
-  return Change{{std::move(document)}, fmt::format("the scope {} {}", scope.name, outcome)};
+  return directory_.set_scope(scope);
 }
 
-core::Result<SatelliteOffice::Change> SatelliteOffice::invite(
+core::Result<policy::SatelliteChange> SatelliteOffice::invite(
     const resp::SatelliteOrder& order) const {
   auto document = STARLING_TRY(directory_.invite(order.scope.name, order.name));
   const auto& addresses = directory_.scopes().at(document.scope).addresses;
@@ -384,33 +330,10 @@ core::Result<SatelliteOffice::Change> SatelliteOffice::invite(
   document.key = invitation.key_hash();
   document.answer_key = invitation.answer_key();
   document.seed = identity::random_bytes(satellite::secret_bytes);
-  document.era = era();
+  document.era = circumstances().era;
   if (order.valid_for)
     document.until_ms = now_ms() + static_cast<std::uint64_t>(core::ms_of(*order.valid_for));
-  return Change{{policy::to_document(document)},
-                invitation.line(),
-                fmt::format("created the invitation {} to the scope {}", core::to_hex(document.id),
-                            document.scope)};
-}
-
-core::Result<SatelliteOffice::Change> SatelliteOffice::remove(
-    const resp::SatelliteOrder& order) const {
-  auto removal = STARLING_TRY(directory_.remove(order.name));
-  Change change{{std::move(removal)}, order.name + " was removed"};
-  const auto present = era();
-  for (const auto id : directory_.shared_invitations_of(order.name)) {
-    const auto state = directory_.state_of(directory_.invitations().at(id), present, now_ms());
-    if (order.expels) {
-      change.documents.push_back(policy::revocation_of(id));
-      change.reply += fmt::format(", and its invitation {} was revoked", core::to_hex(id));
-    } else if (state == policy::InvitationState::open) {
-      change.reply += fmt::format(
-          "; its invitation still admits hosts, until you run starling satellites invite --revoke "
-          "{}",
-          core::to_hex(id));
-    }
-  }
-  return change;
+  return policy::SatelliteChange{{policy::to_document(document)}, invitation.line()};
 }
 
 }

@@ -1,14 +1,13 @@
 #pragma once
-// A member's administration of satellites. It keeps policy::SatelliteDirectory up to date, admits
-// hosts, carries out an operator's orders, and reports this member's links to the other members.
-//
-// A worker rereads the documents at most once a second, and only after a change. This node's own
-// writes are added directly, so neither an order nor an enrolment waits for a reading.
+// A member's administration of satellites. It admits hosts, carries out an operator's orders, and
+// reports this member's links to the other members. It reads the documents once, and then follows
+// the node's writes to the store.
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <optional>
+#include <set>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -30,7 +29,6 @@ class SatelliteOffice final : public transport::SatelliteRegistry {
   struct Parts {
     core::NodeId id;
     net::EventLoop& loop;
-    net::WorkerPool& workers;
     const ports::Store& store;
     node::Node& node;
     Driver& driver;
@@ -48,7 +46,7 @@ class SatelliteOffice final : public transport::SatelliteRegistry {
   void on_time(const node::Status& status);
   // Answered by node::AdminResult: JSON, an invitation, or a sentence.
   void carry_out(const resp::SatelliteOrder& order, const node::OnReply& answer);
-  // None if the cluster has never had a satellite. The states are up to a second old.
+  // None if the cluster has no satellites. The states are up to a second old.
   std::optional<reports::SatelliteMetrics> metrics() const;
   // The name of a scope whose prefixes are in this database.
   std::optional<std::string> scope_in(core::Space database) const;
@@ -63,58 +61,36 @@ class SatelliteOffice final : public transport::SatelliteRegistry {
   void on_copy_refused(const transport::SatellitePeer& peer, const std::string& address) override;
 
  private:
-  using Documents = std::vector<policy::SatelliteDocument>;
-
-  struct Link {
-    policy::HostDocument host;
-    policy::LinkReport report;
-  };
-  // The documents that carry out an order, and the reply once they are durable.
-  struct Change {
-    Documents documents;
-    std::string reply;
-    std::string log_text{};  // Empty: the reply, which then contains no secret.
-  };
-
-  void read();
-  void on_read(core::Result<policy::SatelliteDirectory> read);
+  void load();
+  void on_stored(std::span<const ports::Change> changes);
   // `done` is told whether the documents are durable. If so, they are in the directory.
-  void write(const Documents& documents, std::function<void(bool)> done);
-  void follow_conflict_rules();
-  // Returns satellite::LinkStatus::holds_up_to, by name.
-  std::map<std::string, satellite::LogPosition> observe_links();
+  void write(std::vector<policy::SatelliteDocument> documents, bool needs_space,
+             std::function<void(bool)> done);
+  void observe_links();
   void observe_members(const node::Status& status);
-  void publish_reports();
 
   core::Result<std::string> report(const resp::SatelliteOrder& order);
-  core::Result<Change> plan(const resp::SatelliteOrder& order) const;
-  core::Result<Change> set_scope(policy::ScopeDocument scope) const;
-  core::Result<Change> invite(const resp::SatelliteOrder& order) const;
-  core::Result<Change> remove(const resp::SatelliteOrder& order) const;
+  core::Result<policy::SatelliteChange> plan(const resp::SatelliteOrder& order) const;
+  core::Result<policy::SatelliteChange> set_scope(policy::ScopeDocument scope) const;
+  core::Result<policy::SatelliteChange> invite(const resp::SatelliteOrder& order) const;
 
   const policy::InvitationDocument* find_invitation(core::BytesView key) const;
   core::Result<void> check_may_change() const;
-  policy::ClusterEra era() const;
-  std::uint64_t now_ms() const;
-  reports::SatelliteView view() const;
+  policy::SatelliteDirectory::Circumstances circumstances() const;
+  core::Now now() const;  // `wall` is node time.
+  std::uint64_t now_ms() const { return static_cast<std::uint64_t>(now().wall.ms); }
+  void log(core::Severity severity, std::string text) const;
 
   Parts parts_;
   policy::SatelliteDirectory directory_;
   policy::SatellitePresence presence_{directory_, parts_.id, parts_.loop.now().instant};
   decltype(satellite::Grant::conflict_rules) conflict_rules_;
-  std::map<core::NodeId, std::string> live_members_{{parts_.id, ""}};  // Their names.
-  std::map<satellite::LinkId, Link> links_;
+  std::set<std::string> member_names_;
+  std::set<std::string> enrolling_;  // The names whose admissions are not durable yet.
   reports::SatelliteMetrics counts_;
-
-  std::optional<std::uint64_t> changes_read_;  // Status::document_changes at the last reading.
-  bool has_read_ = false;
-  bool is_reading_ = false;
-  bool is_publishing_ = false;
-  // What this node has written since the present reading began, which may therefore lack it.
-  std::vector<std::pair<policy::SatelliteDocument, core::Hlc>> own_writes_;
-  // Hosts that have a name in the directory, but whose documents may not be durable. By key.
-  std::map<core::Bytes, policy::SatelliteDocument> enrolling_;
-  std::vector<core::Bytes> failed_enrolments_;  // The next reading removes them from both.
+  bool is_complete_ = false;            // The directory has all documents.
+  bool needs_review_ = false;           // A grant may have changed.
+  std::uint64_t expired_up_to_ms_ = 0;  // The directory lacks the documents that expire by then.
 };
 
 }

@@ -131,6 +131,11 @@ class Node {
   // result of change_log_end() has all writes that this member had stored by then.
   std::vector<satellite::LinkStatus> satellite_links() const { return satellites_.links(); }
   satellite::LogPosition change_log_end() const { return shared_.change_log.end(); }
+  // `follower` sees each batch once the store has it, and before any durable call of that batch is
+  // answered. It must not call the node.
+  void follow_stored(decltype(Shared::follower) follower) {
+    shared_.follower = std::move(follower);
+  }
 
   // Aborts if the state of a part is inconsistent, which is always a bug. Changes nothing. Test
   // drivers call it between turns. The daemon does not: it visits every member and waiting call.
@@ -312,7 +317,6 @@ class Node {
   Sessions sessions_;
   HeartbeatExchange exchange_;
   BoundExchange bounds_{shared_, readiness_, [this](core::NodeId id) { return name_of(id); }};
-  Compares compares_;
   StuckWatch stuck_watch_{shared_, heartbeats_, sessions_};
   RollCalls roll_calls_;
   Rescue rescue_;
@@ -323,6 +327,7 @@ class Node {
   Past past_{shared_, local_calls_};
   ClockGuard clock_guard_;
   SatelliteLinks satellites_;
+  Compares compares_;
   HorizonWatch horizon_watch_;
   ConflictWatch conflict_watch_;
   PreferredHosts preferred_hosts_{storage_};

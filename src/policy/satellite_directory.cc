@@ -3,324 +3,370 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <limits>
+#include <optional>
+#include <ranges>
 #include <tuple>
+#include <utility>
 
-#include "core/hex.h"
-#include "policy/decision.h"
+#include "text/words.h"
 
 namespace starling::policy {
 namespace {
 
 using satellite::Refusal;
 
-std::unexpected<core::Error> refuse_order(std::string why) {
-  return core::fail(core::Errc::refused, std::move(why));
+template <typename... Arguments>
+std::unexpected<core::Error> refuse_order(fmt::format_string<Arguments...> why,
+                                          Arguments&&... arguments) {
+  return core::fail(core::Errc::refused, fmt::format(why, std::forward<Arguments>(arguments)...));
 }
 
-std::unexpected<core::Error> no_such_satellite(std::string_view name) {
-  return refuse_order(fmt::format("there is no satellite {}; see starling satellites list", name));
+template <typename Value>
+void set_or_erase(SatelliteDirectory::Table<Value>& table, const std::string& id,
+                  std::optional<Value> value) {
+  table.erase(id);
+  if (value) table.emplace(id, *std::move(value));
+}
+
+std::string key_of_removal(std::string_view name, std::uint64_t generation) {
+  return fmt::format("removed/{}/{}", name, generation);
+}
+
+std::string prefix_of_moves(const HostDocument& host) {
+  return fmt::format("move/{}/{}/{}/", host.name, host.generation, host.key);
+}
+
+SatelliteDocument revocation_of(InvitationDocument invitation, std::uint64_t now_ms) {
+  invitation.is_revoked = true;
+  invitation.until_ms = now_ms;
+  return to_document(invitation);
 }
 
 // A satellite would lose the keys that only it holds.
 core::Result<void> check_local_databases(const ScopeDocument& before, const ScopeDocument& after) {
   for (core::Space database = 0; database < core::databases; ++database) {
     if (!before.local_databases[database] || after.local_databases[database]) continue;
-    return refuse_order(fmt::format(
-        "the local database {} cannot be taken away, because no other host has its keys; set the "
-        "scope {} with --local-db {}",
-        database, after.name, database));
+    return refuse_order(
+        "the local database {0} cannot be taken away, because no other host has its keys; set the "
+        "scope {1} with --local-db {0}",
+        database, after.name);
   }
   return {};
 }
 
 // It depends only on the key, so members that admit one host concurrently agree.
-std::string with_suffix(std::string_view name, core::BytesView key) {
-  const auto suffix = "-" + core::to_hex(key.substr(0, 4));
-  return std::string{name.substr(0, satellite::limits::name_bytes_max - suffix.size())} + suffix;
+std::string with_suffix(const std::string& name, const std::string& key) {
+  const auto suffix = "-" + key.substr(0, 8);
+  return name.substr(0, satellite::limits::name_bytes_max - suffix.size()) + suffix;
 }
 
 }
 
-const HostDocument* SatelliteDirectory::Entry::last_owner() const {
-  const HostDocument* first = nullptr;
-  for (const auto& [key, host] : hosts) {
-    const bool wins = first == nullptr || std::tie(first->generation, host.admitted_ms) <
-                                              std::tie(host.generation, first->admitted_ms);
-    if (wins) first = &host;
+// ---- following the store ------------------------------------------------------------------------
+
+void SatelliteDirectory::put(const SatelliteDocument& document, core::Hlc written) {
+  records_[document.key] = {written, document.expiry_ms};
+  decode(document);
+}
+
+void SatelliteDirectory::erase(const std::string& key) {
+  decode({key});
+  records_.erase(key);
+}
+
+std::uint64_t SatelliteDirectory::erase_expired(std::uint64_t now_ms) {
+  std::uint64_t latest_ms = 0;
+  for (auto next = records_.begin(); next != records_.end();) {
+    const auto& [key, record] = *next++;
+    if (record.expiry_ms == 0 || record.expiry_ms > now_ms) continue;
+    latest_ms = std::max(latest_ms, record.expiry_ms);
+    erase(auto{key});
   }
-  return first;
+  return latest_ms;
 }
 
-const HostDocument* SatelliteDirectory::Entry::owner() const {
-  const auto* const host = last_owner();
-  return host != nullptr && host->generation == generation ? host : nullptr;
-}
-
-const std::string& SatelliteDirectory::Entry::scope_of(const HostDocument& host) const {
-  const auto moved = moves.find(host.generation);
-  return moved == moves.end() ? host.scope : moved->second.scope;
-}
-
-// ---- reading documents --------------------------------------------------------------------------
-
-void SatelliteDirectory::add(core::BytesView key, core::BytesView value, core::Hlc written) {
-  const auto parts = core::split(key, '/');  // "satellites", KIND, NAME or ID, GENERATION, MEMBER
-  if (parts.size() < 3) return;
-  const auto kind = parts[1];
-  if (kind == "scope") return add_scope(value, written);
-  if (kind == "invitation") return add_invitation(value);
-  if (kind == "host") return add_host(value);
-  if (kind == "revoked") {
-    revoked_.insert(core::from_hex(parts[2]).value_or(0));
-    return;
+void SatelliteDirectory::decode(const SatelliteDocument& document) {
+  const auto parts = text::split(document.key, '/');
+  if (parts.size() != 2) return;
+  const auto kind = parts[0];
+  const std::string id{parts[1]};
+  if (kind == "scope") set_or_erase(scopes_, id, decode_scope(id, document.value));
+  if (kind == "invitation") set_or_erase(invitations_, id, decode_invitation(id, document.value));
+  if (kind == "link") set_or_erase(reports_, id, decode_link_report(document.value));
+  if (kind != "host") return;
+  if (const auto before = hosts_.extract(id)) {
+    const auto keys = keys_by_name_.find(before.mapped().name);
+    keys->second.erase(id);
+    if (keys->second.empty()) keys_by_name_.erase(keys);
   }
-  const auto generation = parts.size() > 3 ? core::from_hex(parts[3]) : std::nullopt;
-  if (!generation || !satellite::is_name(parts[2])) return;
-  update(parts[2], [&](Entry& entry) {
-    if (kind == "removed") {
-      entry.generation = std::max(entry.generation, *generation + 1);
-    } else if (kind == "move") {
-      auto& moved = entry.moves[*generation];
-      if (moved.version <= written) moved = {PartReader{value}.bytes(), written};
-    } else if (const auto report = decode_link_report(value); report && kind == "link") {
-      entry.reports[*generation][{core::from_hex(parts.back()).value_or(0)}] = *report;
-    }
-  });
-}
-
-void SatelliteDirectory::update(std::string_view name, const std::function<void(Entry&)>& change) {
-  auto& entry = entries_[std::string{name}];
-  if (entry.owner() != nullptr) --satellites_;
-  change(entry);
-  if (entry.owner() != nullptr) ++satellites_;
-}
-
-void SatelliteDirectory::add_scope(core::BytesView value, core::Hlc written) {
-  const auto scope = decode_scope(value);
-  if (!scope) return;
-  auto& known = scopes_[scope->name];
-  if (known.version <= written) known = {*scope, written};
-}
-
-// An invitation or host of a later generation proves a removal that may not have arrived yet.
-void SatelliteDirectory::add_invitation(core::BytesView value) {
-  const auto invitation = decode_invitation(value);
-  if (!invitation) return;
-  invitations_.emplace(invitation->id, *invitation);
-  if (invitation->name.empty()) return;
-  update(invitation->name, [&](Entry& entry) {
-    entry.generation = std::max(entry.generation, invitation->generation);
-    entry.invitations.insert(invitation->id);
-  });
-}
-
-void SatelliteDirectory::add_host(core::BytesView value) {
-  const auto host = decode_host(value);
-  // No removal could follow the last generation.
-  if (!host || host->generation == std::numeric_limits<std::uint64_t>::max()) return;
-  names_by_key_[host->key].insert(host->name);
-  update(host->name, [&](Entry& entry) {
-    entry.generation = std::max(entry.generation, host->generation);
-    // A removed host may be invited again with the same key.
-    auto& known = entry.hosts.try_emplace(host->key, *host).first->second;
-    if (known.generation < host->generation) known = *host;
-  });
+  if (const auto host = decode_host(id, document)) {
+    keys_by_name_[host->name].insert(id);
+    hosts_.emplace(id, *host);
+  }
 }
 
 // ---- questions ----------------------------------------------------------------------------------
 
-const SatelliteDirectory::Entry* SatelliteDirectory::find_entry(std::string_view name) const {
-  const auto found = entries_.find(name);
-  return found == entries_.end() ? nullptr : &found->second;
-}
-
-bool SatelliteDirectory::is_owner(const HostDocument& host) const {
-  const auto* const owner = entries_.at(host.name).owner();
-  return owner != nullptr && owner->key == host.key;
-}
-
-// A key has several names if it was refused under one, and then invited under another.
-const HostDocument* SatelliteDirectory::host_with(core::BytesView key) const {
-  const auto found = names_by_key_.find(key);
-  if (found == names_by_key_.end()) return nullptr;
-  const HostDocument* newest = nullptr;
-  for (const auto& name : found->second) {
-    const auto& host = entries_.at(name).hosts.at(found->first);
-    if (is_owner(host)) return &host;
-    if (newest == nullptr || newest->admitted_ms < host.admitted_ms) newest = &host;
+const HostDocument* SatelliteDirectory::owner_of(std::string_view name) const {
+  const auto keys = keys_by_name_.find(name);
+  if (keys == keys_by_name_.end()) return nullptr;
+  const HostDocument* owner = nullptr;
+  for (const auto& key : keys->second) {
+    const auto& host = hosts_.at(key);
+    const bool wins = owner == nullptr || std::tie(owner->generation, host.admitted_ms) <
+                                              std::tie(host.generation, owner->admitted_ms);
+    if (wins) owner = &host;
   }
-  return newest;
+  return owner;
+}
+
+std::vector<const HostDocument*> SatelliteDirectory::owners() const {
+  std::vector<const HostDocument*> owners;
+  for (const auto& [name, keys] : keys_by_name_) owners.push_back(owner_of(name));
+  return owners;
+}
+
+// A host of a later generation proves a removal that may not have arrived yet.
+std::uint64_t SatelliteDirectory::generation_of(std::string_view name) const {
+  const auto* const owner = owner_of(name);
+  auto generation = owner != nullptr ? owner->generation : 0;
+  while (records_.contains(key_of_removal(name, generation))) ++generation;
+  return generation;
+}
+
+bool SatelliteDirectory::is_removed(const HostDocument& host) const {
+  return host.generation != generation_of(host.name);
+}
+
+bool SatelliteDirectory::is_contested(const HostDocument& owner) const {
+  return std::ranges::any_of(keys_by_name_.at(owner.name), [&](const std::string& key) {
+    return key != owner.key && !is_removed(hosts_.at(key));
+  });
+}
+
+SatelliteDirectory::Table<core::Hlc> SatelliteDirectory::moves_of(const HostDocument& host) const {
+  const auto prefix = prefix_of_moves(host);
+  Table<core::Hlc> moves;
+  for (auto at = records_.lower_bound(prefix); at != records_.end(); ++at) {
+    if (!at->first.starts_with(prefix)) break;
+    moves.emplace(at->first.substr(prefix.size()), at->second.written);
+  }
+  return moves;
+}
+
+std::string SatelliteDirectory::scope_of(const HostDocument& host) const {
+  const auto moves = moves_of(host);
+  const auto last = std::ranges::max_element(moves, {}, [](auto& move) { return move.second; });
+  return last == moves.end() ? host.scope : last->first;
+}
+
+LinkReport SatelliteDirectory::report_about(const HostDocument& host) const {
+  const auto found = reports_.find(host.name);
+  return found == reports_.end() ? LinkReport{} : found->second;
 }
 
 std::expected<satellite::Grant, Refusal> SatelliteDirectory::grant_of(
     const HostDocument& host) const {
-  const auto& entry = entries_.at(host.name);
-  if (host.generation < entry.generation) return std::unexpected(Refusal::removed);
-  if (!is_owner(host)) return std::unexpected(Refusal::name_taken);
-  const auto found = scopes_.find(entry.scope_of(host));
-  if (found == scopes_.end()) return std::unexpected(Refusal::unknown);
-  const auto& scope = found->second;
-  auto version = scope.version;
-  if (const auto moved = entry.moves.find(host.generation); moved != entry.moves.end())
-    version = std::max(version, moved->second.version);
-  return satellite::Grant{
-      .name = host.name, .scope = scope.scope_of(host.name, version), .addresses = scope.addresses};
+  if (is_removed(host)) return std::unexpected(Refusal::removed);
+  if (owner_of(host.name) != &host) return std::unexpected(Refusal::name_taken);
+  const auto scope = scopes_.find(scope_of(host));
+  if (scope == scopes_.end()) return std::unexpected(Refusal::unknown);
+  // A member that has missed a move may have granted a later version of an earlier scope. So all
+  // the host's scopes count, and each move adds one.
+  const auto version_of = [this](const std::string& name) {
+    return scopes_.contains(name) ? records_.at("scope/" + name).written : core::Hlc{};
+  };
+  const auto moves = moves_of(host);
+  auto version = version_of(host.scope);
+  for (const auto& [name, moved] : moves) version = std::max({version, moved, version_of(name)});
+  version.value += moves.size();
+  return satellite::Grant{.name = host.name,
+                          .scope = scope->second.scope_of(host.name, version),
+                          .addresses = scope->second.addresses};
 }
 
-InvitationState SatelliteDirectory::state_of(const InvitationDocument& invitation,
-                                             const ClusterEra& era, std::uint64_t now_ms) const {
-  if (revoked_.contains(invitation.id) || invitation.era != era) return InvitationState::revoked;
-  if (const auto* const entry = find_entry(invitation.name)) {
-    if (invitation.generation < entry->generation) return InvitationState::revoked;
-    if (entry->owner() != nullptr) return InvitationState::used;
-  }
-  const bool has_expired = invitation.until_ms != 0 && invitation.until_ms <= now_ms;
-  return has_expired ? InvitationState::expired : InvitationState::open;
-}
-
-bool SatelliteDirectory::is_contested(const Entry& entry) const {
-  if (entry.hosts.size() < 2) return false;
-  return std::ranges::any_of(entry.hosts, [&](const auto& one) {
-    const auto& [key, host] = one;
-    return host.generation == entry.generation && !is_owner(*host_with(key));
-  });
+Refusal SatelliteDirectory::refusal_of(const InvitationDocument& invitation,
+                                       const Circumstances& around) const {
+  const auto& [era, now_ms] = around;
+  // This member has not heard of an expulsion yet.
+  if (invitation.era.cluster == era.cluster && invitation.era.expulsions > era.expulsions)
+    return Refusal::unknown;
+  if (invitation.is_revoked || invitation.era != era) return Refusal::revoked;
+  if (invitation.generation < generation_of(invitation.name)) return Refusal::revoked;
+  const auto* const owner = owner_of(invitation.name);
+  if (owner != nullptr && owner->generation == invitation.generation) return Refusal::spent;
+  if (invitation.until_ms != 0 && invitation.until_ms <= now_ms) return Refusal::expired;
+  return Refusal::none;
 }
 
 // ---- enrolment ----------------------------------------------------------------------------------
 
+bool SatelliteDirectory::is_full() const {
+  if (hosts_.size() < satellite::limits::satellites_max) return false;
+  const auto satellites =
+      std::ranges::count_if(owners(), [this](const auto* host) { return !is_removed(*host); });
+  return hosts_.size() >= satellite_hosts_max ||
+         std::cmp_greater_equal(satellites, satellite::limits::satellites_max);
+}
+
 // Whether a host with a shared invitation may claim the name.
-bool SatelliteDirectory::is_free(std::string_view name, const ClusterEra& era,
-                                 std::uint64_t now_ms) const {
-  const auto* const entry = find_entry(name);
-  if (entry == nullptr) return true;
-  if (entry->generation > 0 || !entry->hosts.empty()) return false;
-  return std::ranges::none_of(entry->invitations, [&](std::uint64_t id) {
-    return state_of(invitations_.at(id), era, now_ms) == InvitationState::open;
+bool SatelliteDirectory::is_free(std::string_view name, const Circumstances& around) const {
+  if (owner_of(name) != nullptr || generation_of(name) > 0) return false;
+  return std::ranges::none_of(invitations_, [&](const auto& one) {
+    return one.second.name == name && refusal_of(one.second, around) == Refusal::none;
   });
 }
 
 std::expected<HostDocument, Refusal> SatelliteDirectory::admit(const InvitationDocument& invitation,
-                                                               core::BytesView key,
-                                                               std::string_view wanted_name,
-                                                               const ClusterEra& era,
-                                                               std::uint64_t now_ms) const {
+                                                               const std::string& key,
+                                                               const std::string& wanted_name,
+                                                               bool is_members_name,
+                                                               const Circumstances& around) const {
   const bool is_shared = invitation.name.empty();
-  if (const auto* const known = host_with(key)) {
+  if (const auto known = hosts_.find(key); known != hosts_.end()) {
     // The first answer may have been lost, and the invitation may have ended since.
-    if (is_owner(*known)) return *known;
-    const bool was_removed = known->generation < entries_.at(known->name).generation;
-    if (was_removed && is_shared) return std::unexpected(Refusal::removed);
+    if (grant_of(known->second)) return known->second;
+    if (is_shared && is_removed(known->second)) return std::unexpected(Refusal::removed);
   }
-  // This member has not heard of an expulsion yet.
-  if (invitation.era.cluster == era.cluster && invitation.era.expulsions > era.expulsions)
-    return std::unexpected(Refusal::unknown);
-  const auto state = state_of(invitation, era, now_ms);
-  if (state == InvitationState::revoked) return std::unexpected(Refusal::revoked);
-  if (state == InvitationState::used) return std::unexpected(Refusal::spent);
-  if (state == InvitationState::expired) return std::unexpected(Refusal::expired);
+  if (const auto refusal = refusal_of(invitation, around); refusal != Refusal::none)
+    return std::unexpected(refusal);
   const auto scope = scopes_.find(invitation.scope);
   if (scope == scopes_.end()) return std::unexpected(Refusal::unknown);
-  if (satellites_ >= satellite::limits::satellites_max) return std::unexpected(Refusal::too_many);
-  if (names_by_key_.size() >= satellite_hosts_max) return std::unexpected(Refusal::too_many);
+  if (is_full()) return std::unexpected(Refusal::too_many);
 
-  std::string name{is_shared ? wanted_name : invitation.name};
+  auto name = is_shared ? wanted_name : invitation.name;
   if (!satellite::is_name(name)) return std::unexpected(Refusal::bad_name);
-  if (is_shared && !is_free(name, era, now_ms)) {
-    // Under another name, the host would not get the keys that are meant for it.
-    if (scope->second.uses_names()) return std::unexpected(Refusal::name_taken);
-    name = with_suffix(name, key);
-    if (!is_free(name, era, now_ms)) return std::unexpected(Refusal::name_taken);
+  if (is_shared) {
+    // With {name}, a name stands for keys. Under another one, the host would not get its own.
+    const bool uses_names = scope->second.uses_names();
+    if (uses_names && is_members_name) return std::unexpected(Refusal::name_taken);
+    if (!uses_names && !is_free(name, around)) name = with_suffix(name, key);
+    if (!is_free(name, around)) return std::unexpected(Refusal::name_taken);
   }
-  return HostDocument{.name = std::move(name),
-                      .key = core::Bytes{key},
+  return HostDocument{.key = key,
+                      .name = std::move(name),
                       .generation = invitation.generation,
-                      .admitted_ms = now_ms,
+                      .admitted_ms = around.now_ms,
                       .invitation = invitation.id,
-                      .scope = invitation.scope};
+                      .scope = invitation.scope,
+                      .expiry_ms = scope->second.host_expiry_ms(around.now_ms)};
 }
 
 // ---- an operator's orders -----------------------------------------------------------------------
 
-core::Result<const SatelliteDirectory::VersionedScope*> SatelliteDirectory::find_scope(
-    std::string_view name) const {
-  const auto found = scopes_.find(name);
-  if (found != scopes_.end()) return &found->second;
-  return refuse_order(fmt::format("there is no scope {}; see starling satellites scopes", name));
+core::Result<const ScopeDocument*> SatelliteDirectory::find_scope(std::string_view name) const {
+  if (const auto found = scopes_.find(name); found != scopes_.end()) return &found->second;
+  return refuse_order("there is no scope {}; see starling satellites scopes", name);
 }
 
-core::Result<SatelliteDocument> SatelliteDirectory::set_scope(const ScopeDocument& scope) const {
+core::Result<const HostDocument*> SatelliteDirectory::find_owner(std::string_view name) const {
+  if (const auto* const owner = owner_of(name)) return owner;
+  return refuse_order("there is no satellite {}; see starling satellites list", name);
+}
+
+// An equal scope is written again. After a restore, satellites may hold a later version than ours.
+core::Result<SatelliteChange> SatelliteDirectory::set_scope(const ScopeDocument& scope) const {
   STARLING_TRY(check(scope));
+  const auto* outcome = "was created";
   if (const auto known = scopes_.find(scope.name); known != scopes_.end()) {
     STARLING_TRY(check_local_databases(known->second, scope));
+    outcome = scope == known->second ? "is unchanged" : "was changed";
   } else if (scopes_.size() >= satellite::limits::scopes_max) {
-    return refuse_order(fmt::format("a cluster may have at most {} scopes; change an existing one",
-                                    satellite::limits::scopes_max));
+    return refuse_order("a cluster may have at most {} scopes; change an existing one",
+                        satellite::limits::scopes_max);
   }
-  return to_document(scope);
+  return SatelliteChange{{to_document(scope)}, fmt::format("the scope {} {}", scope.name, outcome)};
 }
 
-core::Result<InvitationDocument> SatelliteDirectory::invite(std::string_view scope,
-                                                            std::string_view name) const {
+core::Result<InvitationDocument> SatelliteDirectory::invite(const std::string& scope,
+                                                            const std::string& name) const {
   STARLING_TRY(find_scope(scope));
-  if (!name.empty() && !satellite::is_name(name)) {
+  if (const auto* const owner = owner_of(name); owner != nullptr && !is_removed(*owner)) {
     return refuse_order(
-        fmt::format("the name of a satellite must have 1 to {} characters of a-z, 0-9 and -",
-                    satellite::limits::name_bytes_max));
-  }
-  const auto* const entry = find_entry(name);
-  if (entry != nullptr && entry->owner() != nullptr) {
-    return refuse_order(fmt::format(
         "there is already a satellite {0}; to replace it, first run starling satellites remove {0}",
-        name));
+        name);
   }
   if (invitations_.size() >= satellite_invitations_max) {
-    return refuse_order(fmt::format(
+    return refuse_order(
         "this cluster has {} invitations, which is the limit; each is dropped a month after it "
-        "expires",
-        satellite_invitations_max));
+        "expires or is revoked",
+        satellite_invitations_max);
   }
-  return InvitationDocument{.scope = std::string{scope},
-                            .name = std::string{name},
-                            .generation = entry != nullptr ? entry->generation : 0};
+  return InvitationDocument{.scope = scope, .name = name, .generation = generation_of(name)};
 }
 
-core::Result<SatelliteDocument> SatelliteDirectory::revoke(std::uint64_t invitation) const {
-  if (invitations_.contains(invitation)) return revocation_of(invitation);
-  return refuse_order(
-      fmt::format("there is no invitation {}; see starling satellites invite --list",
-                  core::to_hex(invitation)));
+core::Result<SatelliteChange> SatelliteDirectory::revoke(std::uint64_t invitation,
+                                                         std::uint64_t now_ms) const {
+  const auto id = core::to_hex(invitation);
+  const auto found = invitations_.find(id);
+  if (found == invitations_.end())
+    return refuse_order("there is no invitation {}; see starling satellites invite --list", id);
+  return SatelliteChange{
+      {revocation_of(found->second, now_ms)},
+      fmt::format("the invitation {} was revoked; hosts that used it remain satellites", id)};
 }
 
-core::Result<SatelliteDocument> SatelliteDirectory::move(std::string_view name,
-                                                         std::string_view scope) const {
-  const auto* const entry = find_entry(name);
-  if (entry == nullptr || entry->hosts.empty()) return no_such_satellite(name);
-  const auto* const host = entry->owner();
-  if (host == nullptr) {
-    return refuse_order(fmt::format(
+core::Result<SatelliteChange> SatelliteDirectory::move(std::string_view name,
+                                                       std::string_view scope) const {
+  const auto* const host = STARLING_TRY(find_owner(name));
+  if (is_removed(*host)) {
+    return refuse_order(
         "{0} was removed; to admit it again, run starling satellites invite {1} --name {0}", name,
-        scope));
+        scope);
   }
   const auto* const after = STARLING_TRY(find_scope(scope));
-  const auto* const before = STARLING_TRY(find_scope(entry->scope_of(*host)));
+  const auto* const before = STARLING_TRY(find_scope(scope_of(*host)));
   STARLING_TRY(check_local_databases(*before, *after));
-  return move_of(*host, scope);
+  return SatelliteChange{{{prefix_of_moves(*host) + after->name}},
+                         fmt::format("{} was moved to the scope {}", name, scope)};
 }
 
-core::Result<SatelliteDocument> SatelliteDirectory::remove(std::string_view name) const {
-  const auto* const entry = find_entry(name);
-  if (entry == nullptr || entry->hosts.empty()) return no_such_satellite(name);
-  return removal_of(name, entry->generation);
-}
+// The removal itself never expires, because only an invitation with this name may use it again.
+core::Result<SatelliteChange> SatelliteDirectory::remove(const std::string& name, bool expels,
+                                                         const Circumstances& around) const {
+  STARLING_TRY(find_owner(name));
+  SatelliteChange change{{{key_of_removal(name, generation_of(name))}}, name + " was removed"};
+  auto& [documents, reply] = change;
+  for (const auto& key : keys_by_name_.at(name)) {
+    auto host = hosts_.at(key);
+    if (host.expiry_ms == 0 || !is_removed(host)) host.expiry_ms = around.now_ms + refusal_kept_ms;
+    documents.push_back(to_document(host));
+    documents.push_back(to_document(report_about(host), host));
 
-std::set<std::uint64_t> SatelliteDirectory::shared_invitations_of(std::string_view name) const {
-  std::set<std::uint64_t> shared;
-  for (const auto& [key, host] : find_entry(name)->hosts) {
-    const auto used = invitations_.find(host.invitation);
-    if (used != invitations_.end() && used->second.name.empty()) shared.insert(host.invitation);
+    const auto id = core::to_hex(host.invitation);
+    const auto used = invitations_.find(id);
+    const bool is_known = used != invitations_.end();
+    const bool is_named = is_known && !used->second.name.empty();
+    if (is_known && (is_named || expels))
+      documents.push_back(revocation_of(used->second, around.now_ms));
+    if (is_named) continue;
+    if (expels) {
+      reply += fmt::format("; its invitation {} was revoked{}", id, others_admitted_with(host));
+    } else if (is_known && refusal_of(used->second, around) == Refusal::none) {
+      reply += "; its invitation still admits hosts, until you run starling satellites invite " +
+               ("--revoke " + id);
+    }
   }
-  return shared;
+  return change;
+}
+
+// The end of a sentence. It names the newest hosts, because a thief's are probably among them.
+std::string SatelliteDirectory::others_admitted_with(const HostDocument& host) const {
+  constexpr std::size_t named_max = 10;
+  auto others = owners();
+  std::erase_if(others, [&](const auto* other) {
+    return other->invitation != host.invitation || other->name == host.name || is_removed(*other);
+  });
+  if (others.empty()) return "";
+  std::ranges::sort(others, std::greater{}, &HostDocument::admitted_ms);
+  std::string names;
+  for (const auto* const other : others | std::views::take(named_max))
+    names += (names.empty() ? "" : ", ") + other->name;
+  if (others.size() > named_max) names += fmt::format(" and {} older", others.size() - named_max);
+  return fmt::format(
+      ", but it has also admitted {}; see starling satellites list, and remove those that you do "
+      "not recognise",
+      names);
 }
 
 }

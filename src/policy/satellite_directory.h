@@ -1,7 +1,7 @@
 #pragma once
 // The satellites of a cluster, as its documents describe them, and the rules for changing them. The
-// state depends only on which documents were added, not on their order, so all members agree. The
-// rules change nothing themselves: they return the documents to write.
+// state depends only on the stored documents, not on their order, so all members agree. The rules
+// change nothing themselves: they return the documents to write.
 
 #include <cstddef>
 #include <cstdint>
@@ -11,7 +11,6 @@
 #include <set>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "policy/satellite_documents.h"
@@ -20,88 +19,92 @@
 
 namespace starling::policy {
 
-// Removed hosts stay listed, so that their keys and names stay refused.
+// Each includes those that have ended less than `refusal_kept_ms` ago.
 inline constexpr std::size_t satellite_hosts_max = 4 * satellite::limits::satellites_max;
-// Including those that are used or revoked. One that has expired is dropped after a month.
 inline constexpr std::size_t satellite_invitations_max = satellite_hosts_max;
 
-enum class InvitationState : std::uint8_t { open, used, expired, revoked };
+// The documents that carry out an operator's order, and the reply once they are durable.
+struct SatelliteChange {
+  std::vector<SatelliteDocument> documents;
+  std::string reply;
+};
 
 class SatelliteDirectory {
  public:
-  struct VersionedScope : ScopeDocument {
-    core::Hlc version{};
-  };
-  struct Move {
-    std::string scope;
-    core::Hlc version{};
-  };
-  // Everything about one name.
-  struct Entry {
-    std::uint64_t generation = 0;
-    std::map<core::Bytes, HostDocument> hosts{};  // By key.
-    std::set<std::uint64_t> invitations{};
-    std::map<std::uint64_t, Move> moves{};                                  // By generation.
-    std::map<std::uint64_t, std::map<core::NodeId, LinkReport>> reports{};  // Likewise.
+  template <typename Value>
+  using Table = std::map<std::string, Value, std::less<>>;
 
-    // The first host of the last generation that has any. Null if none was admitted.
-    const HostDocument* last_owner() const;
-    // The same, but null if that host was removed.
-    const HostDocument* owner() const;
-    // The scope that the host is in now.
-    const std::string& scope_of(const HostDocument& host) const;
+  // What the rules need to know beside the documents.
+  struct Circumstances {
+    ClusterEra era{};
+    std::uint64_t now_ms = 0;
   };
 
-  // Ignores what it cannot read. `written` is the time of the document's record. Adding a document
-  // again changes nothing.
-  void add(core::BytesView key, core::BytesView value, core::Hlc written);
+  // These follow the store. `written` is the time of the record. A malformed one counts as absent.
+  void put(const SatelliteDocument& document, core::Hlc written);
+  void erase(const std::string& key);
+  // Returns the latest expiry among the documents that it has erased; zero: there were none.
+  std::uint64_t erase_expired(std::uint64_t now_ms);
+  std::size_t size() const { return records_.size(); }
 
-  const std::map<std::string, VersionedScope, std::less<>>& scopes() const { return scopes_; }
-  const std::map<std::uint64_t, InvitationDocument>& invitations() const { return invitations_; }
-  const std::map<std::string, Entry, std::less<>>& entries() const { return entries_; }
-  // Null if this key was never admitted.
-  const HostDocument* host_with(core::BytesView key) const;
+  const Table<ScopeDocument>& scopes() const { return scopes_; }
+  const Table<InvitationDocument>& invitations() const { return invitations_; }  // By id.
+  const Table<HostDocument>& hosts() const { return hosts_; }                    // By key.
+  // The owner of each name, in the order of the names. Some may have been removed.
+  std::vector<const HostDocument*> owners() const;
+  bool is_removed(const HostDocument& host) const;
+  // Whether a second host has been admitted under this name concurrently. That host is refused.
+  bool is_contested(const HostDocument& owner) const;
+  // The scope that the host is in now.
+  std::string scope_of(const HostDocument& host) const;
+  LinkReport report_about(const HostDocument& host) const;
   // Without the conflict rules.
   std::expected<satellite::Grant, satellite::Refusal> grant_of(const HostDocument& host) const;
-  InvitationState state_of(const InvitationDocument& invitation, const ClusterEra& era,
-                           std::uint64_t now_ms) const;
-  // Whether a second host has been admitted under this name concurrently. That host is refused.
-  bool is_contested(const Entry& entry) const;
+  // `none` if the invitation is open.
+  satellite::Refusal refusal_of(const InvitationDocument& invitation,
+                                const Circumstances& around) const;
 
   // The host that this key is admitted as. If it is new, the caller adds its secret and writes it.
+  // `is_members_name`: a member is called `wanted_name`.
   std::expected<HostDocument, satellite::Refusal> admit(const InvitationDocument& invitation,
-                                                        core::BytesView key,
-                                                        std::string_view wanted_name,
-                                                        const ClusterEra& era,
-                                                        std::uint64_t now_ms) const;
+                                                        const std::string& key,
+                                                        const std::string& wanted_name,
+                                                        bool is_members_name,
+                                                        const Circumstances& around) const;
 
   // An operator's orders. Their errors are sentences.
-  core::Result<const VersionedScope*> find_scope(std::string_view name) const;
-  core::Result<SatelliteDocument> set_scope(const ScopeDocument& scope) const;
+  core::Result<const ScopeDocument*> find_scope(std::string_view name) const;
+  core::Result<SatelliteChange> set_scope(const ScopeDocument& scope) const;
   // The caller adds the keys, the end and the era. `name` is empty for a shared invitation.
-  core::Result<InvitationDocument> invite(std::string_view scope, std::string_view name) const;
-  core::Result<SatelliteDocument> revoke(std::uint64_t invitation) const;
-  core::Result<SatelliteDocument> move(std::string_view name, std::string_view scope) const;
-  core::Result<SatelliteDocument> remove(std::string_view name) const;
-  // The shared invitations that the hosts with this name have used. Requires that remove() works.
-  std::set<std::uint64_t> shared_invitations_of(std::string_view name) const;
+  core::Result<InvitationDocument> invite(const std::string& scope, const std::string& name) const;
+  core::Result<SatelliteChange> revoke(std::uint64_t invitation, std::uint64_t now_ms) const;
+  core::Result<SatelliteChange> move(std::string_view name, std::string_view scope) const;
+  core::Result<SatelliteChange> remove(const std::string& name, bool expels,
+                                       const Circumstances& around) const;
 
  private:
-  // Changes the entry of this name, and keeps `satellites_` up to date.
-  void update(std::string_view name, const std::function<void(Entry&)>& change);
-  void add_scope(core::BytesView value, core::Hlc written);
-  void add_invitation(core::BytesView value);
-  void add_host(core::BytesView value);
-  const Entry* find_entry(std::string_view name) const;
-  bool is_owner(const HostDocument& host) const;
-  bool is_free(std::string_view name, const ClusterEra& era, std::uint64_t now_ms) const;
+  struct Record {
+    core::Hlc written;
+    std::uint64_t expiry_ms;
+  };
 
-  std::map<std::string, VersionedScope, std::less<>> scopes_;
-  std::map<std::uint64_t, InvitationDocument> invitations_;
-  std::set<std::uint64_t> revoked_;
-  std::map<std::string, Entry, std::less<>> entries_;
-  std::map<core::Bytes, std::set<std::string>, std::less<>> names_by_key_;
-  std::size_t satellites_ = 0;  // The entries that have an owner.
+  void decode(const SatelliteDocument& document);
+  // The oldest host of the name's last generation that has any. Null if there is none.
+  const HostDocument* owner_of(std::string_view name) const;
+  core::Result<const HostDocument*> find_owner(std::string_view name) const;
+  std::uint64_t generation_of(std::string_view name) const;
+  // When the host was last moved to each scope.
+  Table<core::Hlc> moves_of(const HostDocument& host) const;
+  bool is_full() const;
+  bool is_free(std::string_view name, const Circumstances& around) const;
+  std::string others_admitted_with(const HostDocument& host) const;
+
+  Table<Record> records_;  // All documents.
+  Table<ScopeDocument> scopes_;
+  Table<InvitationDocument> invitations_;
+  Table<HostDocument> hosts_;
+  Table<LinkReport> reports_;
+  Table<std::set<std::string>> keys_by_name_;  // An index of `hosts_`.
 };
 
 }

@@ -6,7 +6,6 @@
 #include <functional>
 #include <utility>
 
-#include "core/hex.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "policy/decision.h"
@@ -18,8 +17,6 @@ namespace {
 
 constexpr std::string_view placeholder = "{name}";
 constexpr std::string_view name_characters = "abcdefghijklmnopqrstuvwxyz0123456789-";
-// For this long, a host is told that its invitation has expired. Afterwards it is unknown.
-constexpr std::uint64_t expired_invitation_ms = 30ULL * 24 * 60 * 60 * 1000;
 constexpr std::size_t reported_release_bytes_max = 64;
 
 core::Bytes with_name(core::Bytes prefix, std::string_view name) {
@@ -36,6 +33,13 @@ bool has_separators(core::BytesView prefix) {
     if (name_characters.contains(prefix.front())) return false;
   }
   return true;
+}
+
+// A host with a shared invitation chooses its name. With "{name}:" it could read any keys.
+bool has_namespace(core::BytesView prefix) {
+  const auto at = prefix.find(placeholder);
+  if (at == prefix.npos) return true;
+  return at > 0 && (prefix[at - 1] == '-' || !name_characters.contains(prefix[at - 1]));
 }
 
 // Whether one prefix can begin with the other, for the same or for different satellites. Requires
@@ -77,6 +81,10 @@ satellite::Scope ScopeDocument::scope_of(std::string_view satellite, core::Hlc v
   return scope;
 }
 
+std::uint64_t ScopeDocument::host_expiry_ms(std::uint64_t now_ms) const {
+  return forget_after_ms == 0 ? 0 : (now_ms / forget_after_ms + 2) * forget_after_ms;
+}
+
 core::Result<void> check(const ScopeDocument& scope) {
   namespace limits = satellite::limits;
   const auto refuse = [](std::string why) {
@@ -93,6 +101,12 @@ core::Result<void> check(const ScopeDocument& scope) {
   for (auto one = scope.read.begin(); one != scope.read.end(); ++one) {
     if (one->size() > limits::prefix_bytes_max)
       return refuse(fmt::format("a prefix may have at most {} bytes", limits::prefix_bytes_max));
+    if (!has_namespace(*one)) {
+      return refuse(fmt::format(
+          "in '{}', a host could reach unrelated keys by choosing its name; put {{name}} behind a "
+          "prefix that you use only for satellites, as in 'to:{{name}}:'",
+          *one));
+    }
     if (!has_separators(*one)) {
       return refuse(fmt::format(
           "in '{}', {{name}} must be followed by a separator such as ':'; otherwise s1 could read "
@@ -112,35 +126,38 @@ core::Result<void> check(const ScopeDocument& scope) {
 
 SatelliteDocument to_document(const ScopeDocument& scope) {
   using core::little_endian;
-  return {satellite_documents + ("scope/" + scope.name),
-          pack({scope.name, little_endian(scope.database), pack(scope.read),
-                little_endian(scope.local_databases.to_ullong()), pack(scope.addresses)})};
+  const auto& [name, database, read, local_databases, addresses, forget_after_ms] = scope;
+  return {"scope/" + name,
+          pack({little_endian(database), pack(read), little_endian(local_databases.to_ullong()),
+                pack(addresses), little_endian(forget_after_ms)})};
 }
 
-std::optional<ScopeDocument> decode_scope(core::BytesView value) {
+std::optional<ScopeDocument> decode_scope(std::string_view id, core::BytesView value) {
   PartReader in{value};
-  const ScopeDocument scope{.name = in.bytes(),
+  const ScopeDocument scope{.name = std::string{id},
                             .database = static_cast<core::Space>(in.number()),
                             .read = unpacked(in.view()),
                             .local_databases = in.number(),
-                            .addresses = unpacked(in.view())};
+                            .addresses = unpacked(in.view()),
+                            .forget_after_ms = in.number()};
   return check(scope) ? std::optional{scope} : std::nullopt;
 }
 
 SatelliteDocument to_document(const InvitationDocument& invitation) {
   using core::little_endian;
-  const auto& [id, key, answer_key, seed, scope, name, generation, until_ms, era] = invitation;
-  return {satellite_documents + ("invitation/" + core::to_hex(id)),
-          pack({little_endian(id), key, answer_key, seed, scope, name, little_endian(generation),
-                little_endian(until_ms), little_endian(era.cluster.value),
+  const auto& [id, key, answer_key, seed, scope, name, generation, until_ms, is_revoked, era] =
+      invitation;
+  return {"invitation/" + core::to_hex(id),
+          pack({key, answer_key, seed, scope, name, little_endian(generation),
+                little_endian(until_ms), is_revoked ? "1" : "", little_endian(era.cluster.value),
                 little_endian(era.expulsions), little_endian(era.digest)}),
-          until_ms == 0 ? 0 : until_ms + expired_invitation_ms};
+          until_ms == 0 ? 0 : until_ms + refusal_kept_ms};
 }
 
-std::optional<InvitationDocument> decode_invitation(core::BytesView value) {
+std::optional<InvitationDocument> decode_invitation(std::string_view id, core::BytesView value) {
   PartReader in{value};
   const InvitationDocument invitation{
-      .id = in.number(),
+      .id = core::from_hex(id).value_or(0),
       .key = in.bytes(),
       .answer_key = in.bytes(),
       .seed = in.bytes(),
@@ -148,66 +165,52 @@ std::optional<InvitationDocument> decode_invitation(core::BytesView value) {
       .name = in.bytes(),
       .generation = in.number(),
       .until_ms = in.number(),
+      .is_revoked = !in.view().empty(),
       .era = {.cluster = {in.number()}, .expulsions = in.number(), .digest = in.number()}};
-  if (invitation.key.size() != core::limits::key_hash_bytes) return std::nullopt;
   if (invitation.seed.size() != satellite::secret_bytes) return std::nullopt;
-  if (!invitation.name.empty() && !satellite::is_name(invitation.name)) return std::nullopt;
   return satellite::is_name(invitation.scope) ? std::optional{invitation} : std::nullopt;
 }
 
 SatelliteDocument to_document(const HostDocument& host) {
   using core::little_endian;
-  const auto& [name, key, generation, admitted_ms, invitation, scope, secret] = host;
-  return {fmt::format("{}host/{}/{}", satellite_documents, name, core::to_hex(key)),
-          pack({name, key, little_endian(generation), little_endian(admitted_ms),
-                little_endian(invitation), scope, secret})};
+  const auto& [key, name, generation, admitted_ms, invitation, scope, secret, expiry_ms] = host;
+  return {"host/" + key,
+          pack({name, little_endian(generation), little_endian(admitted_ms),
+                little_endian(invitation), scope, secret}),
+          expiry_ms};
 }
 
-std::optional<HostDocument> decode_host(core::BytesView value) {
-  PartReader in{value};
-  const HostDocument host{.name = in.bytes(),
-                          .key = in.bytes(),
+std::optional<HostDocument> decode_host(std::string_view id, const SatelliteDocument& document) {
+  PartReader in{document.value};
+  const HostDocument host{.key = std::string{id},
+                          .name = in.bytes(),
                           .generation = in.number(),
                           .admitted_ms = in.number(),
                           .invitation = in.number(),
                           .scope = in.bytes(),
-                          .secret = in.bytes()};
-  if (host.key.size() != core::limits::key_hash_bytes) return std::nullopt;
+                          .secret = in.bytes(),
+                          .expiry_ms = document.expiry_ms};
   if (host.secret.size() != satellite::secret_bytes) return std::nullopt;
   if (!satellite::is_name(host.name) || !satellite::is_name(host.scope)) return std::nullopt;
   return host;
 }
 
-SatelliteDocument revocation_of(std::uint64_t invitation) {
-  return {satellite_documents + ("revoked/" + core::to_hex(invitation))};
-}
-
-SatelliteDocument removal_of(std::string_view name, std::uint64_t generation) {
-  return {fmt::format("{}removed/{}/{:x}", satellite_documents, name, generation)};
-}
-
-SatelliteDocument move_of(const HostDocument& host, std::string_view scope) {
-  return {fmt::format("{}move/{}/{:x}", satellite_documents, host.name, host.generation),
-          pack({core::Bytes{scope}})};
-}
-
-SatelliteDocument report_about(const HostDocument& host, core::NodeId member,
-                               const LinkReport& report) {
-  return {fmt::format("{}link/{}/{:x}/{}", satellite_documents, host.name, host.generation,
-                      core::to_text(member)),
-          pack({core::Bytes(1, static_cast<char>(report.state)),
-                report.release.substr(0, reported_release_bytes_max),
-                core::little_endian(report.contact_ms)})};
+SatelliteDocument to_document(const LinkReport& report, const HostDocument& host) {
+  using core::little_endian;
+  return {"link/" + host.name,
+          pack({little_endian(report.member.value), core::Bytes(1, static_cast<char>(report.state)),
+                report.release, little_endian(report.contact_ms)}),
+          host.expiry_ms};
 }
 
 std::optional<LinkReport> decode_link_report(core::BytesView value) {
   PartReader in{value};
-  if (!in.has_more()) return std::nullopt;
-  const auto state = in.number();
-  if (state > std::to_underlying(SatelliteState::away)) return std::nullopt;
-  return LinkReport{.state = static_cast<SatelliteState>(state),
-                    .release = core::Bytes{in.view().substr(0, reported_release_bytes_max)},
-                    .contact_ms = in.number()};
+  const LinkReport report{.member = {in.number()},
+                          .state = static_cast<SatelliteState>(in.number()),
+                          .release = core::Bytes{in.view().substr(0, reported_release_bytes_max)},
+                          .contact_ms = in.number()};
+  if (!report.member || report.state > SatelliteState::away) return std::nullopt;
+  return report;
 }
 
 }

@@ -1,17 +1,16 @@
 #pragma once
 // The documents about satellites, under "satellites/":
 //
-//   scope/NAME                   what its satellites may read
-//   invitation/ID                written once; expires a month after its end
-//   revoked/ID                   written once
-//   host/NAME/KEY_HASH           an admitted host; written once
-//   removed/NAME/GENERATION      written once
-//   move/NAME/GENERATION         the scope to which an operator has moved the satellite
-//   link/NAME/GENERATION/MEMBER  that member's report about its link to the satellite
+//   scope/NAME                           what its satellites may read
+//   invitation/ID                        rewritten only to revoke it
+//   host/KEY_HASH                        the key's last admission; rewritten to change its expiry
+//   link/NAME                            the last report about a satellite; expires with its host
+//   removed/NAME/GENERATION              empty
+//   move/NAME/GENERATION/KEY_HASH/SCOPE  empty; the one with the latest stamp counts
 //
-// A removal or revocation is a document of its own, so that no concurrent write can undo it. A
-// name's *generation* counts its removals. Removing a generation therefore also ends the hosts and
-// invitations that other members are still adding to it.
+// A name's *generation* counts its removals. A removal is a document of its own, so no concurrent
+// write can undo it, and it also ends the hosts and invitations that other members are still adding
+// to that generation.
 //
 // Values are packed parts (decision.h). A later release may append parts.
 
@@ -31,7 +30,7 @@ namespace starling::policy {
 inline constexpr auto satellite_documents = "satellites/";
 
 struct SatelliteDocument {
-  std::string key;
+  std::string key;  // Without "satellites/".
   core::Bytes value{};
   std::uint64_t expiry_ms = 0;
 };
@@ -42,9 +41,13 @@ struct ScopeDocument {
   std::vector<core::Bytes> read{};  // Each "{name}" stands for the satellite's name.
   satellite::Databases local_databases{};
   std::vector<std::string> addresses{};  // Of the upstreams, "host:port".
+  std::uint64_t forget_after_ms = 0;     // Zero: never.
 
   bool uses_names() const;
   satellite::Scope scope_of(std::string_view satellite, core::Hlc version) const;
+  // The expiry of a host that is linked now, one to two periods ahead. It is the same for all hosts
+  // during a period, so that their renewals share their packets.
+  std::uint64_t host_expiry_ms(std::uint64_t now_ms) const;
 
   friend bool operator==(const ScopeDocument&, const ScopeDocument&) = default;
 };
@@ -73,43 +76,45 @@ struct InvitationDocument {
   std::string name{};  // Empty: it is shared by any number of hosts.
   std::uint64_t generation = 0;
   std::uint64_t until_ms = 0;  // Zero: for ever.
+  bool is_revoked = false;
   ClusterEra era{};
 };
 
 struct HostDocument {
-  std::string name;
-  core::Bytes key{};  // The hash of its public key.
+  std::string key;  // The hash of its public key, in hexadecimal.
+  std::string name{};
   std::uint64_t generation = 0;
   std::uint64_t admitted_ms = 0;
   std::uint64_t invitation = 0;
   std::string scope{};  // Unless it was moved.
   core::Bytes secret{};
+  std::uint64_t expiry_ms = 0;
 };
 
 enum class SatelliteState : std::uint8_t { in_sync, behind, away, removed };
 
-// What one member knows about its link to a satellite.
+// What a member knows about its link to a satellite.
 struct LinkReport {
-  SatelliteState state = SatelliteState::away;  // Never `removed`.
+  core::NodeId member{};
+  SatelliteState state = SatelliteState::away;
   std::string release{};
   std::uint64_t contact_ms = 0;  // The last one; zero: unknown.
 
-  bool is_linked() const { return state != SatelliteState::away; }
+  bool is_linked() const { return state < SatelliteState::away; }
 };
+
+// For this long after its end, an invitation or a removed host is told why it is refused.
+inline constexpr std::uint64_t refusal_kept_ms = 30ULL * 24 * 60 * 60 * 1000;
 
 SatelliteDocument to_document(const ScopeDocument& scope);
 SatelliteDocument to_document(const InvitationDocument& invitation);
 SatelliteDocument to_document(const HostDocument& host);
-SatelliteDocument revocation_of(std::uint64_t invitation);
-SatelliteDocument removal_of(std::string_view name, std::uint64_t generation);
-SatelliteDocument move_of(const HostDocument& host, std::string_view scope);
-SatelliteDocument report_about(const HostDocument& host, core::NodeId member,
-                               const LinkReport& report);
+SatelliteDocument to_document(const LinkReport& report, const HostDocument& host);
 
-// These return none if the value is malformed.
-std::optional<ScopeDocument> decode_scope(core::BytesView value);
-std::optional<InvitationDocument> decode_invitation(core::BytesView value);
-std::optional<HostDocument> decode_host(core::BytesView value);
+// `id` is the last part of the document's key. These return none if the document is malformed.
+std::optional<ScopeDocument> decode_scope(std::string_view id, core::BytesView value);
+std::optional<InvitationDocument> decode_invitation(std::string_view id, core::BytesView value);
+std::optional<HostDocument> decode_host(std::string_view id, const SatelliteDocument& document);
 std::optional<LinkReport> decode_link_report(core::BytesView value);
 
 }

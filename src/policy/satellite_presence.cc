@@ -1,115 +1,137 @@
 #include "policy/satellite_presence.h"
 
 #include <algorithm>
-#include <utility>
 
 namespace starling::policy {
 namespace {
 
 using namespace std::chrono_literals;
 
-// A batch wakes all members, which costs each about a kilobyte: at most 20 MB a month.
-constexpr core::Duration batch_interval = 2min;
-constexpr int batch_burst = 30;
-// A report takes some 100 bytes, so a link that keeps failing costs each member 0.6 MB a month.
-constexpr core::Duration good_news_interval = 15min;
-constexpr int good_news_burst = 6;
-// All reports of a batch are written by one call.
-constexpr std::size_t batch_reports_max = 512;
-
-const std::map<core::NodeId, LinkReport>& reports_about(const SatelliteDirectory::Entry& entry,
-                                                        const HostDocument& host) {
-  static const std::map<core::NodeId, LinkReport> none;
-  const auto found = entry.reports.find(host.generation);
-  return found == entry.reports.end() ? none : found->second;
-}
+// A new link or a finished download is reported after this long, together with any others.
+constexpr auto good_news_after = 2s;
+// A reconnect or a large comparison is not worth a report.
+constexpr auto bad_news_after = 45s;
+// A link also ends when the scope changes, and then returns by itself.
+constexpr auto return_after_link = 15s;
+// A batch of reports wakes all members, which costs each about a kilobyte: at most 20 MB a month.
+constexpr std::uint64_t seconds_per_batch = 120;
+constexpr pacing::BucketOptions batch_allowance{.per_second = 1, .burst = 30 * seconds_per_batch};
+// A batch is written by one call.
+constexpr std::size_t batch_documents_max = 512;
 
 }
 
-bool SatellitePresence::Allowance::take(core::Instant now, core::Duration interval, int burst) {
-  const auto full_at = std::max(now, full_at_.value_or(now)) + interval;
-  if (full_at > now + burst * interval) return false;
-  full_at_ = full_at;
-  return true;
+SatellitePresence::SatellitePresence(const SatelliteDirectory& directory, core::NodeId self,
+                                     core::Instant started)
+    : directory_{directory}, self_{self}, started_{started}, batches_{batch_allowance, started} {}
+
+void SatellitePresence::on_link_up(satellite::LinkId link, const std::string& key,
+                                   std::string release, core::Now now) {
+  keys_[link] = key;
+  last_links_[key] = {{self_, SatelliteState::behind, std::move(release)}, now.instant};
+  on_link_status({.link = link}, now);
 }
 
-void SatellitePresence::on_link(const HostDocument& host, const LinkReport& report,
-                                core::Instant now) {
-  auto& link = links_[host.name];
-  if (host.generation < link.generation) return;
-  link.generation = host.generation;
-  link.report = report;
-  link.updated_at = now;
+void SatellitePresence::on_link_status(const satellite::LinkStatus& status, core::Now now) {
+  if (!keys_.contains(status.link)) return;
+  auto& link = last_links_[keys_.at(status.link)];
+  const auto state = status.is_in_sync ? SatelliteState::in_sync : SatelliteState::behind;
+  if (std::exchange(link.report.state, state) != state) link.changed_at = now.instant;
+  link.report.contact_ms = static_cast<std::uint64_t>(now.wall.ms - core::ms_of(status.heard_ago));
+  link.holds_up_to = status.holds_up_to;
 }
 
-SatellitePresence::Whereabouts SatellitePresence::whereabouts(
-    const SatelliteDirectory::Entry& entry, core::Instant now) const {
-  const auto& host = *entry.last_owner();
-  const bool is_removed = host.generation < entry.generation;
-  const auto found = links_.find(host.name);
-  const bool has_met = found != links_.end() && found->second.updated_at &&
-                       found->second.generation == host.generation;
-  Whereabouts known;
-  if (has_met) {
-    known.report = found->second.report;
-    if (known.report.is_linked() && !is_removed) return {known.report, self_};
-    known.is_expected = now < *found->second.updated_at + return_after_link;
+void SatellitePresence::on_link_down(satellite::LinkId id, core::Now now) {
+  const auto key = keys_.extract(id);
+  if (!key) return;
+  auto& link = last_links_[key.mapped()];
+  link.report.state = SatelliteState::away;
+  link.changed_at = now.instant;
+  link.holds_up_to = 0;
+}
+
+SatellitePresence::Whereabouts SatellitePresence::whereabouts(const HostDocument& host,
+                                                              core::Instant now) const {
+  Whereabouts known{directory_.report_about(host)};
+  auto& report = known.report;
+  const bool was_ours = report.member == self_;
+  if (report.is_linked()) {
+    report.contact_ms = 0;  // The report is not renewed while the link lasts.
+    known.is_expected = was_ours && now < started_ + return_after_start;
+    if (was_ours || !members_.contains(report.member)) report.state = SatelliteState::away;
   }
-  bool is_contact_unknown = false;
-  for (const auto& [member, report] : reports_about(entry, host)) {
-    if (member == self_ && has_met) continue;
-    if (report.is_linked() && live_members_.contains(member) && !is_removed)
-      return {{report.state, report.release}, member};
-    if (known.report.release.empty() || report.contact_ms > known.report.contact_ms)
-      known.report = report;
-    if (!report.is_linked()) continue;
-    // That member has stopped, or the satellite was removed, while they were linked.
-    is_contact_unknown = !has_met;
-    known.is_expected |= member == self_ && now < started_ + return_after_start;
+  if (const auto own = last_links_.find(host.key); own != last_links_.end()) {
+    const auto& link = own->second;
+    const bool is_linked = link.report.is_linked();
+    if (is_linked || (!report.is_linked() && link.report.contact_ms >= report.contact_ms)) {
+      report = link.report;
+      known.is_expected = is_linked || now < link.changed_at + return_after_link;
+      known.holds_up_to = link.holds_up_to;
+    }
   }
-  if (is_contact_unknown) known.report.contact_ms = 0;
-  known.report.state = is_removed ? SatelliteState::removed : SatelliteState::away;
+  if (directory_.is_removed(host)) report.state = SatelliteState::removed;
+  if (report.is_linked() && members_.contains(report.member))
+    known.member = members_.at(report.member);
   return known;
 }
 
-bool SatellitePresence::is_due(OwnLink& link, const LinkReport& published,
-                               core::Instant now) const {
-  const auto& present = link.report;
-  const bool has_other_release = present.is_linked() && present.release != published.release;
-  if (present.state == published.state && !has_other_release) {
-    link.differs_since.reset();
-    return false;
+std::optional<LinkReport> SatellitePresence::news_about(const HostDocument& host,
+                                                        core::Instant now) const {
+  const auto published = directory_.report_about(host);
+  const auto own = last_links_.find(host.key);
+  if (own == last_links_.end()) {
+    const bool is_from_last_run = published.member == self_ && published.is_linked();
+    if (!is_from_last_run || now < started_ + return_after_start) return std::nullopt;
+    return LinkReport{.member = self_, .release = published.release};
   }
-  if (!link.differs_since) link.differs_since = now;
-  if (!link.updated_at) return now >= started_ + return_after_start;
-  const bool is_bad_news = present.state > published.state;
-  return now >= *link.differs_since + (is_bad_news ? bad_news_after : good_news_after);
+  const auto& [present, changed_at, holds_up_to] = own->second;
+  if (published.member == self_) {
+    if (present.state == published.state && present.release == published.release)
+      return std::nullopt;
+  } else if (!present.is_linked() || present.contact_ms <= published.contact_ms) {
+    return std::nullopt;  // The satellite has gone to another member, and our link may be dead.
+  }
+  const bool is_bad_news = published.member == self_ && present.state > published.state;
+  if (now < changed_at + (is_bad_news ? bad_news_after : good_news_after)) return std::nullopt;
+  return present;
 }
 
-std::vector<SatelliteDocument> SatellitePresence::take_due_reports(core::Instant now) {
-  auto batches = batches_;
-  if (!batches.take(now, batch_interval, batch_burst)) return {};
+std::uint64_t SatellitePresence::wanted_expiry_ms(const HostDocument& host, core::Now now) const {
+  const auto scope = directory_.scopes().find(directory_.scope_of(host));
+  if (scope == directory_.scopes().end()) return host.expiry_ms;
+  const auto latest_ms = scope->second.host_expiry_ms(static_cast<std::uint64_t>(now.wall.ms));
+  const auto own = last_links_.find(host.key);
+  if (own != last_links_.end() && own->second.report.is_linked()) return latest_ms;
+  // For a host that is away, its last upstream follows a change of the scope.
+  const auto upstream = directory_.report_about(host).member;
+  if (upstream != self_ && members_.contains(upstream)) return host.expiry_ms;
+  return host.expiry_ms == 0 ? latest_ms : std::min(host.expiry_ms, latest_ms);
+}
+
+std::vector<SatelliteDocument> SatellitePresence::take_due_documents(core::Now now) {
+  if (const auto& hosts = directory_.hosts(); last_links_.size() > hosts.size())
+    std::erase_if(last_links_, [&](const auto& one) { return !hosts.contains(one.first); });
+  const bool may_forget = std::ranges::any_of(
+      directory_.scopes(), [](const auto& one) { return one.second.forget_after_ms != 0; });
+  const bool may_report = batches_.when(seconds_per_batch, now.instant) <= now.instant;
   std::vector<SatelliteDocument> due;
-  for (const auto& [name, entry] : directory_.entries()) {
-    const auto* const host = entry.owner();
-    if (host == nullptr) continue;
-    const auto& reports = reports_about(entry, *host);
-    const auto own = reports.find(self_);
-    if (own == reports.end() && !links_.contains(name)) continue;
-    const auto published = own == reports.end() ? LinkReport{} : own->second;
-    auto& link = links_[name];
-    if (link.generation != host->generation) link = {.generation = host->generation};
-    if (!is_due(link, published, now) || due.size() == batch_reports_max) continue;
-    // Bad news needs no allowance, because it can only follow good news.
-    const bool is_good_news = link.report.state <= published.state;
-    if (is_good_news && !link.good_news.take(now, good_news_interval, good_news_burst)) continue;
-    link.differs_since.reset();
-    auto report = link.report;
-    if (report.release.empty()) report.release = published.release;
-    if (report.is_linked()) report.contact_ms = 0;
-    due.push_back(report_about(*host, self_, report));
+  for (const auto* const host : directory_.owners()) {
+    if (due.size() >= batch_documents_max) break;
+    const auto news = news_about(*host, now.instant);
+    // This is the usual case, and the loop visits all satellites once a second.
+    if (!news && !may_forget && host->expiry_ms == 0) continue;
+    if (directory_.is_removed(*host)) continue;
+    // A renewal ignores the allowance, because a late one would lose the host.
+    if (const auto expiry_ms = wanted_expiry_ms(*host, now); expiry_ms != host->expiry_ms) {
+      auto renewed = *host;
+      renewed.expiry_ms = expiry_ms;
+      due.push_back(to_document(renewed));
+      due.push_back(to_document(news.value_or(directory_.report_about(*host)), renewed));
+    } else if (news && may_report) {
+      due.push_back(to_document(*news, *host));
+    }
   }
-  if (!due.empty()) batches_ = batches;
+  if (!due.empty()) batches_.take(seconds_per_batch, now.instant);
   return due;
 }
 

@@ -4,76 +4,66 @@
 // written only when a change has lasted, and at a limited rate.
 
 #include <chrono>
-#include <cstdint>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "core/time.h"
+#include "pacing/token_bucket.h"
 #include "policy/satellite_directory.h"
+#include "satellite/status.h"
 
 namespace starling::policy {
 
-// A new link or a finished download is reported after this long, together with any others.
-inline constexpr std::chrono::seconds good_news_after{2};
-// A reconnect or a large comparison is not worth a report.
-inline constexpr std::chrono::seconds bad_news_after{45};
 // After a start of this member, its satellites may need this long to return.
 inline constexpr std::chrono::seconds return_after_start{120};
-// A link also ends when the scope changes, and then returns by itself.
-inline constexpr std::chrono::seconds return_after_link{15};
 
+// In all arguments, `wall` is node time.
 class SatellitePresence {
  public:
   struct Whereabouts {
-    LinkReport report{};       // Its state may be `removed`.
-    core::NodeId member{};     // The one that it is linked to; zero: none.
-    bool is_expected = false;  // It is away, but will probably link to this member soon.
+    LinkReport report{};
+    std::string member{};      // The name of the one that it is linked to; empty: none.
+    bool is_expected = false;  // It is linked to this member, or will probably be soon.
+    satellite::LogPosition holds_up_to = 0;  // See satellite::LinkStatus. Only for this member.
   };
 
   // `directory` outlives this.
-  SatellitePresence(const SatelliteDirectory& directory, core::NodeId self, core::Instant started)
-      : directory_{directory}, self_{self}, started_{started} {}
+  SatellitePresence(const SatelliteDirectory& directory, core::NodeId self, core::Instant started);
 
-  // The present state of this member's link to the host.
-  void on_link(const HostDocument& host, const LinkReport& report, core::Instant now);
-  // The other members that are alive. The reports of all others are out of date.
-  void set_live_members(std::set<core::NodeId> members) { live_members_ = std::move(members); }
+  // `key`: as in HostDocument.
+  void on_link_up(satellite::LinkId link, const std::string& key, std::string release,
+                  core::Now now);
+  void on_link_status(const satellite::LinkStatus& status, core::Now now);
+  void on_link_down(satellite::LinkId link, core::Now now);
+  std::size_t links() const { return keys_.size(); }
+  // The names of the members that are alive, this one included. Other reports are out of date.
+  void set_live_members(std::map<core::NodeId, std::string> names) { members_ = std::move(names); }
 
-  // Requires that the entry has a host.
-  Whereabouts whereabouts(const SatelliteDirectory::Entry& entry, core::Instant now) const;
-  // The reports to write now. Call it about once a second, but not while the last ones are being
-  // written.
-  std::vector<SatelliteDocument> take_due_reports(core::Instant now);
+  Whereabouts whereabouts(const HostDocument& host, core::Instant now) const;
+  // The reports to write now, and the hosts whose expiry must change. Call it about once a second.
+  std::vector<SatelliteDocument> take_due_documents(core::Now now);
 
  private:
-  // Allows a burst of uses, and then one for each interval.
-  class Allowance {
-   public:
-    bool take(core::Instant now, core::Duration interval, int burst);
-
-   private:
-    std::optional<core::Instant> full_at_;
-  };
-
   struct OwnLink {
-    std::uint64_t generation = 0;
     LinkReport report{};
-    std::optional<core::Instant> updated_at{};     // None: not since the start.
-    std::optional<core::Instant> differs_since{};  // From the published report.
-    Allowance good_news{};
+    core::Instant changed_at{};  // Of the state.
+    satellite::LogPosition holds_up_to = 0;
   };
 
-  bool is_due(OwnLink& link, const LinkReport& published, core::Instant now) const;
+  // What this member would report about the host now; none: the published report can stay.
+  std::optional<LinkReport> news_about(const HostDocument& host, core::Instant now) const;
+  std::uint64_t wanted_expiry_ms(const HostDocument& host, core::Now now) const;
 
   const SatelliteDirectory& directory_;
   core::NodeId self_;
   core::Instant started_;
-  std::set<core::NodeId> live_members_;
-  std::map<std::string, OwnLink> links_;  // By name.
-  Allowance batches_;
+  std::map<core::NodeId, std::string> members_;
+  std::map<std::string, OwnLink> last_links_;      // By key. Includes those that have ended.
+  std::map<satellite::LinkId, std::string> keys_;  // Of the links that are up.
+  pacing::TokenBucket batches_;
 };
 
 }

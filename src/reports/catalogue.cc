@@ -115,14 +115,11 @@ Number of_voters(const Measurements& from) {
 
 template <std::uint64_t SatelliteMetrics::* field>
 Number of_satellites(const Measurements& from) {
-  return from.daemon.satellites ? number(*from.daemon.satellites.*field) : Number{};
+  return number(from.daemon.satellites.value_or(SatelliteMetrics{}).*field);
 }
 template <auto direction>
 Number satellite_bytes(const Measurements& from) {
-  return from.daemon.satellites ? number(from.daemon.satellites->traffic.*direction) : Number{};
-}
-Number contested_names(const Measurements& from) {
-  return from.daemon.satellites ? number(from.daemon.satellites->contested.size()) : Number{};
+  return number(from.daemon.satellites.value_or(SatelliteMetrics{}).traffic.*direction);
 }
 
 template <auto member>
@@ -661,7 +658,7 @@ constexpr Metric all_metrics[] = {
           of_satellites<&SatelliteMetrics::removed>),
     gauge("satellite_names_contested", Unit::count,
           "Satellite names that two hosts have claimed concurrently. The later host is refused.",
-          contested_names),
+          of_satellites<&SatelliteMetrics::contested>),
     gauge("satellite_links", Unit::count, "Satellites that are connected to this member.",
           of_satellites<&SatelliteMetrics::links>),
     total("satellite_bytes_in", {"satellite_bytes", "direction=in"},

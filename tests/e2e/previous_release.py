@@ -1,11 +1,12 @@
 """Upgrades a cluster from the real release 0.4.0, host by host, while it has expired data and one member is off.
 
-    previous_release.py FOLDER_OF_ITS_PROGRAMS [upgraded | forgotten | fast-first | fast-last]
+    previous_release.py FOLDER_OF_ITS_PROGRAMS [upgraded | forgotten | fast-first | fast-last | satellites]
 
 Nothing may be lost. What release 0.4 can live with starts immediately. The rest starts once the member that was off has been
 upgraded or forgotten, and `doctor` names it until then. The test skips time, and needs the right to mount.
 
-In the last two stories, one host's clock is five minutes fast instead, and that host is upgraded first or last.
+In the next two stories, one host's clock is five minutes fast instead, and that host is upgraded first or last. In the last one,
+two upgraded members serve a satellite while the third still runs release 0.4.
 """
 import contextlib
 import functools
@@ -340,7 +341,34 @@ def roll_with_fast_clock(old_programs, story):
                 check_writes(cluster, writers, ids, expiry_error_ms=(2 * CLOCK_ERROR + 2) * 1000)
 
 
-STORIES = {"upgraded": play, "forgotten": play, "fast-first": roll_with_fast_clock, "fast-last": roll_with_fast_clock}
+def serve_satellite(old_programs, story):
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 3, bin_folder=old_programs) as cluster:
+        office, second, old = checks.nodes = list(cluster.nodes)
+        shop = cluster.add("shop")
+        for node in (office, second):
+            node.stop()
+        for node in (office, second, shop):
+            node.bin_folder = BIN
+        for node in (office, shop):
+            node.start().wait_ready(120)
+        with checks.case(f"{story}: a satellite follows the writes and deletes of a member on release 0.4"):
+            old.redis("MSET", "price:1", "1.99", "price:2", "2.49")
+            office.set_scope("shops", ["price:"], [office, second])
+            shop.cli("join", office.satellite_invitation("shops", "--name", "s17"), check=True)
+            old.redis("DEL", "price:2")
+            cluster.wait_equal([office.name, old.name])
+            office.cli("satellites", "wait", "shops", check=True)
+            equal(shop.redis("KEYS", "*"), [b"price:1"])
+        with checks.case(f"{story}: that member passes the documents on, and the satellite fails over"):
+            office.stop()
+            second.start().wait_ready(120)
+            shop.wait_satellite(120, state="in_sync", upstream=second.name)
+            second.cli("satellites", "remove", "s17", "--yes", check=True)
+            shop.wait_satellite(120, refusal="removed")
+
+
+STORIES = {"upgraded": play, "forgotten": play, "fast-first": roll_with_fast_clock, "fast-last": roll_with_fast_clock,
+           "satellites": serve_satellite}
 if len(sys.argv) < 2 or not set(sys.argv[2:]) <= set(STORIES):
     sys.exit(__doc__)
 side_by_side(checks, *(functools.partial(STORIES[name], pathlib.Path(sys.argv[1]).resolve(), name) for name in sys.argv[2:] or STORIES))

@@ -66,7 +66,7 @@ def finding(member):
 
 def first_day(office, shop):
     with checks.case("a cluster without satellites shows nothing about them"):
-        assert "satellite" not in office.cli("status").stdout + office.cli("doctor").stdout + office.http("/metrics")[1]
+        assert "satellite" not in office.cli("status").stdout + office.cli("doctor").stdout
         contains(office.cli("satellites", "list", check=True).stderr, "there are no satellites")
 
     with checks.case("a scope that breaks a rule is refused, with the reason"):

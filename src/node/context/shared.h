@@ -2,6 +2,8 @@
 // The state that all of a node's components share: the clock, the storage engine, the outgoing
 // effects, the logs of rumours, deltas and changes, and the counters.
 
+#include <functional>
+#include <span>
 #include <utility>
 #include <variant>
 
@@ -44,6 +46,7 @@ struct Shared {
                      [this](auto changes) {
                        delta_log.on_stored(changes, clock.hlc());
                        change_log.on_stored(changes);
+                       if (follower) follower(changes);
                        early_writes.on_stored(changes, replica.storage.stability.horizon());
                      },
                  .on_changed = [this](const auto& change) { key_changes.on_changed(change); },
@@ -107,6 +110,7 @@ struct Shared {
   gossip::RumourLog rumours;  // Own writes, until every peer has acknowledged or declined them.
   gossip::DeltaLog delta_log;
   satellite::ChangeLog change_log;
+  std::function<void(std::span<const ports::Change>)> follower;  // See Node::follow_stored.
   Counters counters;
   replica::Clock clock;
   replica::Replica replica;

@@ -13,8 +13,11 @@ namespace {
 
 constexpr auto satellites_usage =
     "ERR usage: STARLING SATELLITES LIST [scope], SCOPES, INVITATIONS, PROGRESS scope [position], "
-    "SETSCOPE scope [READ prefix]... [DB n] [LOCALDB n]... [UPSTREAM address]..., INVITE scope "
-    "[NAME name] [SECONDS s | FOREVER], REVOKE id, MOVE name scope, or REMOVE name [EXPEL]";
+    "SETSCOPE scope [READ prefix]... [DB n] [LOCALDB n]... [UPSTREAM address]... "
+    "[FORGETAFTER s], INVITE scope [NAME name] [SECONDS s | FOREVER], REVOKE id, MOVE name scope, "
+    "or REMOVE name [EXPEL]";
+
+constexpr std::uint64_t satellite_seconds_max = 3650ULL * 24 * 60 * 60;
 
 // Replies quote a name, and a misplaced argument may be an invitation.
 std::string read_satellite_name(ArgumentReader& in) {
@@ -35,6 +38,10 @@ void read_scope_options(ArgumentReader& in, policy::ScopeDocument& scope) {
       scope.database = database();
     } else if (in.accept("localdb")) {
       scope.local_databases.set(database());
+    } else if (in.accept("forgetafter")) {
+      scope.forget_after_ms =
+          1000 * in.number(60, satellite_seconds_max,
+                           "ERR satellites can be forgotten after 1 minute to 3650 days");
     } else {
       in.require(in.accept("upstream"));
       scope.addresses.push_back(in.next());
@@ -43,12 +50,11 @@ void read_scope_options(ArgumentReader& in, policy::ScopeDocument& scope) {
 }
 
 void read_invitation_options(ArgumentReader& in, SatelliteOrder& order) {
-  constexpr std::uint64_t seconds_max = 3650ULL * 24 * 60 * 60;
   while (in.has_more()) {
     if (in.accept("name")) {
       order.name = read_satellite_name(in);
     } else if (in.accept("seconds")) {
-      order.valid_for = std::chrono::seconds{in.number(1, seconds_max)};
+      order.valid_for = std::chrono::seconds{in.number(1, satellite_seconds_max)};
     } else {
       in.require(in.accept("forever"));
       order.valid_for.reset();
@@ -113,7 +119,8 @@ Rows satellites_rows() {
            "0.5.0",
            "Manages the hosts that hold only some key prefixes. LIST [scope], SCOPES, INVITATIONS "
            "and PROGRESS scope [position] return JSON. SETSCOPE scope [READ prefix]... [DB n] "
-           "[LOCALDB n]... [UPSTREAM address]..., INVITE scope [NAME name] [SECONDS s | FOREVER], "
+           "[LOCALDB n]... [UPSTREAM address]... [FORGETAFTER s], INVITE scope [NAME name] "
+           "[SECONDS s | FOREVER], "
            "REVOKE id, MOVE name scope and REMOVE name [EXPEL] make changes.",
            starling_satellites}};
 }

@@ -1,6 +1,7 @@
 #include <doctest/doctest.h>
 
-#include <algorithm>
+#include <map>
+#include <ranges>
 
 #include "policy/satellite_directory.h"
 #include "policy/satellite_presence.h"
@@ -19,22 +20,34 @@ ScopeDocument scope_with(std::vector<core::Bytes> read, std::string name = "shop
   return {.name = std::move(name), .read = std::move(read), .addresses = {"office:7381"}};
 }
 
-core::Bytes key(char letter) { return core::Bytes(32, letter); }
+std::string key(char letter) { return std::string(32, letter); }
 
 // One member's directory, and the records from which it was built.
 struct Member {
-  Member() { write(*directory.set_scope(scope_with({"price:", "to:{name}:"}))); }
+  Member() { write(directory.set_scope(scope_with({"price:", "to:{name}:"}))); }
 
   void write(const SatelliteDocument& document) {
-    records.emplace_back(document, core::Hlc::from_ms(++now_ms));
-    directory.add(document.key, document.value, records.back().second);
+    const auto written = core::Hlc::from_ms(++now_ms);
+    records[document.key] = {document, written};
+    directory.put(document, written);
   }
 
+  std::string write(const core::Result<SatelliteChange>& change) {
+    for (const auto& document : change.value().documents) write(document);
+    return change->reply;
+  }
+
+  // The later write of each key wins, as in the store.
   void learn_from(const Member& other) {
-    for (const auto& [one, written] : other.records) directory.add(one.key, one.value, written);
+    for (const auto& [name, record] : other.records) {
+      auto& own = records[name];
+      if (own.second >= record.second) continue;
+      own = record;
+      directory.put(record.first, record.second);
+    }
   }
 
-  InvitationDocument invite(std::string_view name = "", std::string_view scope = "shops") {
+  InvitationDocument invite(const std::string& name = "", const std::string& scope = "shops") {
     auto invitation = *directory.invite(scope, name);
     invitation.id = now_ms;
     invitation.key = invitation.answer_key = invitation.seed = key('i');
@@ -44,50 +57,88 @@ struct Member {
     return invitation;
   }
 
-  Refusal enrol(const InvitationDocument& invitation, char letter, std::string_view name = "s1") {
-    auto host = directory.admit(invitation, key(letter), name, era, now_ms);
+  // As it is stored now.
+  const InvitationDocument& present(const InvitationDocument& invitation) const {
+    return directory.invitations().at(core::to_hex(invitation.id));
+  }
+
+  Refusal enrol(const InvitationDocument& invitation, char letter, const std::string& name = "s1") {
+    auto host = directory.admit(present(invitation), key(letter), name, name == "office", around());
     if (!host) return host.error();
     host->secret = key('s');
     write(to_document(*host));
     return Refusal::none;
   }
 
-  auto grant(char letter) const { return directory.grant_of(*directory.host_with(key(letter))); }
+  std::string remove(const std::string& name, bool expels = false) {
+    return write(directory.remove(name, expels, around()));
+  }
+
+  SatelliteDirectory::Circumstances around() const { return {era, now_ms}; }
+  const HostDocument& host(char letter) const { return directory.hosts().at(key(letter)); }
+  auto grant(char letter) const { return directory.grant_of(host(letter)); }
   Refusal refusal(char letter) const { return grant(letter).error_or(Refusal::none); }
 
   SatelliteDirectory directory;
-  std::vector<std::pair<SatelliteDocument, core::Hlc>> records;
+  std::map<std::string, std::pair<SatelliteDocument, core::Hlc>> records;
   std::uint64_t now_ms = 1000;
 };
 
-// A member with the satellite s1, which publishes its reports once a second.
+// A member with the satellite s1, which does its periodic work once a second.
 struct Office : Member {
-  Office() { enrol(invite("s1"), 'a'); }
-
-  const SatelliteDirectory::Entry& entry() const { return directory.entries().at("s1"); }
-  void link(SatelliteState state) { presence.on_link(*entry().owner(), {state, "0.5.0", 5}, now); }
-  SatellitePresence::Whereabouts where() const { return presence.whereabouts(entry(), now); }
-
-  // Returns the number of reports.
-  std::size_t pass(std::chrono::seconds time) {
-    const auto before = records.size();
-    for (const auto end = now + time; now < end; now += 1s) {
-      for (const auto& report : presence.take_due_reports(now)) write(report);
-    }
-    return records.size() - before;
+  Office() {
+    enrol(invite("s1"), 'a');
+    presence.set_live_members({{here, "here"}});
   }
 
-  core::Instant now{};
-  SatellitePresence presence{directory, here, now};
+  core::Now now() const { return {instant, {static_cast<std::int64_t>(now_ms)}}; }
+  void connect() {
+    presence.on_link_up(link, key('a'), "0.5.0", now());
+    presence.on_link_status({.link = link, .is_in_sync = true}, now());
+  }
+  void disconnect() { presence.on_link_down(link, now()); }
+  void forget_after(std::chrono::milliseconds time) {
+    auto scope = directory.scopes().at("shops");
+    scope.forget_after_ms = static_cast<std::uint64_t>(time.count());
+    write(directory.set_scope(scope));
+  }
+  void hear_from_there() {
+    write(to_document({there, SatelliteState::in_sync, "0.6.0", now_ms}, host('a')));
+    presence.set_live_members({{here, "here"}, {there, "there"}});
+  }
+  LinkReport published() const { return directory.report_about(host('a')); }
+  SatellitePresence::Whereabouts where() const { return presence.whereabouts(host('a'), instant); }
+
+  // Returns the number of documents written.
+  std::size_t pass(std::chrono::seconds time) {
+    std::size_t written = 0;
+    for (const auto end = instant + time; instant < end; instant += 1s, now_ms += 1000) {
+      directory.erase_expired(now_ms);
+      for (const auto& document : presence.take_due_documents(now())) {
+        write(document);
+        ++written;
+      }
+    }
+    return written;
+  }
+
+  static constexpr satellite::LinkId link{1};
+  core::Instant instant{};
+  SatellitePresence presence{directory, here, instant};
 };
 
 }
 
 TEST_CASE("{name} needs a separator that no name contains") {
-  for (const auto* prefix : {"to:{name}", "to:{name}-", "to:{name}x:", "{name}{name}:"})
+  for (const auto* prefix : {"to:{name}", "to:{name}-", "to:{name}x:", "to:{name}{name}:"})
     CHECK_FALSE(check(scope_with({prefix})));
-  for (const auto* prefix : {"to:{name}:", "{name}_", "s{name}.{name}/", "{tag}", ""})
+  for (const auto* prefix : {"to:{name}:", "shop-{name}_", "s/{name}.{name}/", "{tag}", ""})
     CHECK(check(scope_with({prefix})));
+}
+
+TEST_CASE("no choice of a name reaches keys outside a prefix that the operator has named") {
+  for (const auto* prefix : {"{name}:", "s{name}:", "to:s{name}:"})
+    CHECK(check(scope_with({prefix})).error().detail.contains("unrelated keys"));
 }
 
 TEST_CASE("the prefixes of a scope are disjoint for any names") {
@@ -100,8 +151,8 @@ TEST_CASE("the prefixes of a scope are disjoint for any names") {
   CHECK(overlap("to:", "to:{name}:"));
   CHECK(overlap("to:all:", "to:{name}:"));
   CHECK(overlap("to:s", "to:{name}:"));
-  CHECK(overlap("{name}:", "to:{name}:"));  // A host could call itself "to".
-  CHECK(overlap("{name}:", "x{name}:"));
+  CHECK(overlap("a:{name}:", "a:to:{name}:"));  // A host could call itself "to".
+  CHECK(overlap("a:{name}:", "a:x-{name}:"));
   CHECK_FALSE(overlap("to:{name}:", "to:_all:"));
   CHECK_FALSE(overlap("to:{name}:", "to:all/"));
   CHECK_FALSE(overlap("to:{name}:a", "to:{name}:b"));
@@ -109,13 +160,13 @@ TEST_CASE("the prefixes of a scope are disjoint for any names") {
 }
 
 TEST_CASE("a scope keeps its limits with the longest name") {
-  CHECK(check(scope_with({std::string(448, 'p') + "{name}:"})));
-  CHECK_FALSE(check(scope_with({std::string(449, 'p') + "{name}:"})));
+  CHECK(check(scope_with({std::string(448, ':') + "{name}:"})));
+  CHECK_FALSE(check(scope_with({std::string(449, ':') + "{name}:"})));
   CHECK_FALSE(check(scope_with({})));
   CHECK_FALSE(check(scope_with({"p"}, "Shops")));
   Member office;
   for (std::size_t number = 1; number < satellite::limits::scopes_max; ++number)
-    office.write(*office.directory.set_scope(scope_with({"p"}, std::to_string(number))));
+    office.write(office.directory.set_scope(scope_with({"p"}, std::to_string(number))));
   CHECK_FALSE(office.directory.set_scope(scope_with({"p"}, "more")));
   CHECK(office.directory.set_scope(scope_with({"p"})));
 }
@@ -124,7 +175,7 @@ TEST_CASE("neither a change nor a move takes a local database away") {
   Member office;
   auto scope = scope_with({"p"}, "tills");
   scope.local_databases.set(1);
-  office.write(*office.directory.set_scope(scope));
+  office.write(office.directory.set_scope(scope));
   office.enrol(office.invite("t1", "tills"), 'a');
   CHECK_FALSE(office.directory.set_scope(scope_with({"p"}, "tills")));
   CHECK_FALSE(office.directory.move("t1", "shops"));
@@ -132,16 +183,37 @@ TEST_CASE("neither a change nor a move takes a local database away") {
 
 TEST_CASE("a grant has the satellite's name, and a version that rises with each change and move") {
   Member office;
-  office.write(*office.directory.set_scope(scope_with({"old:"}, "older")));
+  office.write(office.directory.set_scope(scope_with({"old:"}, "older")));
   office.enrol(office.invite("s17"), 'a');
   const auto first = office.grant('a')->scope;
   CHECK(first.read == std::vector<core::Bytes>{"price:", "to:s17:"});
-  office.write(*office.directory.set_scope(scope_with({"new:"})));
+  office.write(office.directory.set_scope(scope_with({"new:"})));
   const auto second = office.grant('a')->scope;
   CHECK(second.version > first.version);
-  office.write(*office.directory.move("s17", "older"));
+  office.write(office.directory.move("s17", "older"));
   CHECK(office.grant('a')->scope.name == "older");
   CHECK(office.grant('a')->scope.version > second.version);
+}
+
+TEST_CASE("a move outranks a later change of the old scope on another member") {
+  Member one;
+  one.write(one.directory.set_scope(scope_with({"t:"}, "tills")));
+  one.write(one.directory.set_scope(scope_with({"k:"}, "kiosks")));
+  one.enrol(one.invite("s1"), 'a');
+  std::string old_scope = "shops";
+  SUBCASE("that of its admission") {}
+  SUBCASE("one to which it was moved") {
+    old_scope = "kiosks";
+    one.write(one.directory.move("s1", old_scope));
+  }
+  auto other = one;
+  one.write(one.directory.move("s1", "tills"));
+  other.now_ms += 100;
+  other.write(other.directory.set_scope(scope_with({"new:"}, old_scope)));
+  const auto seen = other.grant('a')->scope;
+  other.learn_from(one);
+  CHECK(other.grant('a')->scope.name == "tills");
+  CHECK(other.grant('a')->scope.version > seen.version);
 }
 
 TEST_CASE("a named invitation is spent by its first key, which may repeat its enrolment") {
@@ -150,7 +222,7 @@ TEST_CASE("a named invitation is spent by its first key, which may repeat its en
   CHECK(office.enrol(invitation, 'a') == Refusal::none);
   CHECK(office.enrol(invitation, 'b') == Refusal::spent);
   office.now_ms += 5000;
-  const auto again = office.directory.admit(invitation, key('a'), "x", era, office.now_ms);
+  const auto again = office.directory.admit(invitation, key('a'), "x", false, office.around());
   CHECK(again->name == "s17");
   CHECK(again->secret == key('s'));
   CHECK_FALSE(office.directory.invite("shops", "s17"));
@@ -160,7 +232,8 @@ TEST_CASE("an invitation ends with its time, a revocation, an expulsion or a res
   Member office;
   const auto invitation = office.invite();
   const auto refusal = [&](ClusterEra present, std::uint64_t now_ms) {
-    return office.directory.admit(invitation, key('a'), "s1", present, now_ms)
+    return office.directory
+        .admit(office.present(invitation), key('a'), "s1", false, {present, now_ms})
         .error_or(Refusal::none);
   };
   CHECK(refusal(era, invitation.until_ms - 1) == Refusal::none);
@@ -168,7 +241,7 @@ TEST_CASE("an invitation ends with its time, a revocation, an expulsion or a res
   CHECK(refusal({era.cluster, 2, 12}, 0) == Refusal::revoked);
   CHECK(refusal({{8}, era.expulsions, era.digest}, 0) == Refusal::revoked);
   CHECK(refusal({era.cluster, 0, 10}, 0) == Refusal::unknown);  // This member lags.
-  office.write(*office.directory.revoke(invitation.id));
+  office.write(office.directory.revoke(invitation.id, office.now_ms));
   CHECK(refusal(era, 0) == Refusal::revoked);
 }
 
@@ -177,23 +250,49 @@ TEST_CASE("a shared invitation cannot claim a name that is used, was used, or is
   const auto shared = office.invite();
   CHECK(office.enrol(shared, 'a') == Refusal::none);
   CHECK(office.enrol(shared, 'b') == Refusal::name_taken);
-  office.write(*office.directory.remove("s1"));
+  office.remove("s1");
   CHECK(office.enrol(shared, 'b') == Refusal::name_taken);
   CHECK(office.enrol(shared, 'a', "other") == Refusal::removed);
   office.invite("s2");
   CHECK(office.enrol(shared, 'b', "s2") == Refusal::name_taken);
-  CHECK(office.directory.shared_invitations_of("s1") == std::set{shared.id});
+  CHECK(office.enrol(shared, 'b', "office") == Refusal::name_taken);  // It is a member's.
+}
+
+TEST_CASE("expelling a satellite revokes its shared invitation, and names the other hosts") {
+  Member office;
+  const auto shared = office.invite();
+  for (const char letter : {'a', 'b', 'c', 'd'}) office.enrol(shared, letter, {'s', letter});
+  office.enrol(office.invite("other"), 'e');
+  CHECK(office.remove("sb").contains("still admits hosts"));
+  CHECK(office.remove("sa", true).contains("it has also admitted sd, sc;"));
+  CHECK(office.enrol(shared, 'f') == Refusal::revoked);
+  CHECK(office.remove("other", true) == "other was removed");
+}
+
+TEST_CASE("a month after a removal, only the reservation of the name is left") {
+  Office office;
+  office.connect();
+  office.pass(10s);
+  office.remove("s1");
+  office.pass(10s);
+  CHECK(office.refusal('a') == Refusal::removed);
+  office.directory.erase_expired(office.now_ms += refusal_kept_ms);
+  CHECK(office.directory.hosts().empty());
+  CHECK(office.directory.size() == 2);  // With the scope.
+  CHECK(office.enrol(office.invite(), 'b') == Refusal::name_taken);
+  CHECK(office.enrol(office.invite("s1"), 'b') == Refusal::none);
+  CHECK(office.refusal('b') == Refusal::none);
 }
 
 TEST_CASE("without {name} in the scope, a name that is taken gets a suffix") {
   Member office;
-  office.write(*office.directory.set_scope(scope_with({"price:"})));
+  office.write(office.directory.set_scope(scope_with({"price:"})));
   const auto shared = office.invite();
   const std::string longest(satellite::limits::name_bytes_max, 'n');
   office.enrol(shared, 'a', longest);
   office.enrol(shared, 'b', longest);
   CHECK(office.grant('a')->name == longest);
-  CHECK(office.grant('b')->name == longest.substr(9) + "-62626262");
+  CHECK(office.grant('b')->name == longest.substr(9) + "-bbbbbbbb");
 }
 
 TEST_CASE("the older of two concurrent claims wins on both members, until the name is removed") {
@@ -208,11 +307,11 @@ TEST_CASE("the older of two concurrent claims wins on both members, until the na
   for (const auto* member : {&one, &other}) {
     CHECK(member->refusal('z') == Refusal::none);
     CHECK(member->refusal('a') == Refusal::name_taken);
-    CHECK(member->directory.is_contested(member->directory.entries().at("s1")));
+    CHECK(member->directory.is_contested(member->host('z')));
   }
-  one.write(*one.directory.remove("s1"));
+  one.remove("s1");
   CHECK(one.refusal('a') == Refusal::removed);
-  CHECK_FALSE(one.directory.is_contested(one.directory.entries().at("s1")));
+  CHECK_FALSE(one.directory.is_contested(one.host('z')));
 }
 
 TEST_CASE("no concurrent move, invitation or enrolment undoes a removal") {
@@ -220,11 +319,11 @@ TEST_CASE("no concurrent move, invitation or enrolment undoes a removal") {
   const auto invitation = one.invite("s1");
   auto other = one;
   one.enrol(invitation, 'a');
-  one.write(*one.directory.remove("s1"));
+  one.remove("s1");
   other.now_ms += 100;
   const auto second = other.invite("s1");
   other.enrol(invitation, 'b');
-  other.write(*other.directory.move("s1", "shops"));
+  other.write(other.directory.move("s1", "shops"));
   one.learn_from(other);
   CHECK(one.refusal('a') == Refusal::removed);
   CHECK(one.refusal('b') == Refusal::removed);
@@ -233,14 +332,14 @@ TEST_CASE("no concurrent move, invitation or enrolment undoes a removal") {
 
 TEST_CASE("a new invitation reuses a removed name, in whatever order the documents arrive") {
   Member one;
-  one.write(*one.directory.set_scope(scope_with({"t:"}, "tills")));
+  one.write(one.directory.set_scope(scope_with({"t:"}, "tills")));
   one.enrol(one.invite("s1"), 'a');
-  one.write(*one.directory.move("s1", "tills"));
-  one.write(*one.directory.remove("s1"));
+  one.write(one.directory.move("s1", "tills"));
+  one.remove("s1");
   one.enrol(one.invite("s1"), 'b');
   Member other;
-  std::ranges::reverse(one.records);
-  other.learn_from(one);
+  for (const auto& [name, record] : one.records | std::views::reverse)
+    other.directory.put(record.first, record.second);
   for (const auto* member : {&one, &other}) {
     CHECK(member->refusal('a') == Refusal::removed);
     CHECK(member->grant('b')->scope.name == "shops");
@@ -251,76 +350,124 @@ TEST_CASE("a full cluster admits a satellite only after a removal") {
   Member office;
   auto shared = office.invite();
   shared.until_ms = 0;
+  office.write(to_document(shared));
   for (std::size_t number = 0; number < satellite::limits::satellites_max; ++number) {
     const auto name = std::to_string(number);
-    auto host = *office.directory.admit(shared, name + key('k').substr(name.size()), name, era, 1);
+    auto host = *office.directory.admit(shared, name, name, false, office.around());
     host.secret = key('s');
     office.write(to_document(host));
   }
   CHECK(office.enrol(shared, 'a') == Refusal::too_many);
-  office.write(*office.directory.remove("17"));
+  office.remove("17");
   CHECK(office.enrol(shared, 'a') == Refusal::none);
 }
 
 TEST_CASE("documents that are cut off are ignored") {
   Office office;
   SatelliteDirectory directory;
-  for (const auto& [one, written] : office.records) {
-    for (std::size_t size = 0; size < one.value.size(); ++size)
-      directory.add(one.key, one.value.substr(0, size), written);
+  for (const auto& [name, record] : office.records) {
+    for (std::size_t size = 0; size < record.first.value.size(); ++size)
+      directory.put({name, record.first.value.substr(0, size)}, record.second);
+    directory.put({name, record.first.value.substr(0, 20)}, record.second);
   }
   CHECK(directory.scopes().empty());
-  CHECK(directory.host_with(key('a')) == nullptr);
+  CHECK(directory.invitations().empty());
+  CHECK(directory.hosts().empty());
 }
 
 TEST_CASE("a member reports a link once, and its end only if that lasts") {
   Office office;
-  office.link(SatelliteState::in_sync);
+  office.connect();
   CHECK(office.pass(1h) == 1);
-  office.link(SatelliteState::away);
+  office.disconnect();
   CHECK(office.where().is_expected);
   CHECK(office.pass(30s) == 0);
   CHECK_FALSE(office.where().is_expected);
-  office.link(SatelliteState::in_sync);
+  office.connect();
+  const auto contact_ms = office.now_ms;
   CHECK(office.pass(1h) == 0);
-  office.link(SatelliteState::away);
+  office.disconnect();
   CHECK(office.pass(1h) == 1);
-  CHECK(office.entry().reports.at(0).at(here).contact_ms == 5);
+  CHECK(office.published().contact_ms == contact_ms);
 }
 
-TEST_CASE("a link that keeps failing causes few reports") {
+TEST_CASE("a link that keeps failing causes a report every two minutes at most") {
   Office office;
   std::size_t reports = 0;
   for (int round = 0; round < 180; ++round) {
-    office.link(SatelliteState::in_sync);
-    reports += office.pass(60s);
-    office.link(SatelliteState::away);
-    reports += office.pass(60s);
+    office.connect();
+    reports += office.pass(10s);
+    office.disconnect();
+    reports += office.pass(50s);
   }
-  CHECK(reports <= 2 * (6 + 6 * 4));
-  CHECK(office.entry().reports.at(0).at(here).state == SatelliteState::away);
+  CHECK(reports <= 30 + 90);
+  office.pass(2min);
+  CHECK(office.published().state == SatelliteState::away);
 }
 
 TEST_CASE("a satellite of another member is not away, as long as that member is alive") {
   Office office;
-  office.write(report_about(*office.entry().owner(), there, {SatelliteState::in_sync, "0.6.0"}));
-  office.presence.set_live_members({there});
+  office.hear_from_there();
+  SUBCASE("it has never been here") {}
+  SUBCASE("it has been here for a moment since") {
+    office.pass(10s);
+    office.connect();
+    office.disconnect();
+  }
+  CHECK(office.pass(1h) == 0);
   CHECK(office.where().report.state == SatelliteState::in_sync);
-  CHECK(office.where().member == there);
-  office.presence.set_live_members({});
+  CHECK(office.where().member == "there");
+  office.presence.set_live_members({{here, "here"}});
   CHECK(office.where().report.state == SatelliteState::away);
-  CHECK(office.where().report.release == "0.6.0");
-  CHECK_FALSE(office.where().member);
+  CHECK_FALSE(office.where().report.release.empty());
+  CHECK(office.where().member.empty());
+}
+
+TEST_CASE("only a link that is alive replaces the report of another member") {
+  Office office;
+  office.connect();
+  office.pass(10s);
+  office.hear_from_there();
+  CHECK(office.pass(1min) == 0);
+  office.connect();
+  CHECK(office.pass(1min) == 1);
+  CHECK(office.published().member == here);
 }
 
 TEST_CASE("after a start, a member expects its satellites for a while, and then reports them") {
   Office office;
-  office.write(report_about(*office.entry().owner(), here, {SatelliteState::in_sync, "0.5.0"}));
+  office.write(to_document({here, SatelliteState::in_sync, "0.5.0"}, office.host('a')));
   CHECK(office.where().report.state == SatelliteState::away);
   CHECK(office.where().is_expected);
   CHECK(office.pass(return_after_start) == 0);
   CHECK(office.pass(1h) == 1);
   CHECK_FALSE(office.where().is_expected);
+}
+
+TEST_CASE("with forget-after, a host stays while it is linked, and its name is free afterwards") {
+  Office office;
+  office.forget_after(1h);
+  office.connect();
+  CHECK(office.pass(10h) <= 1 + 2 * 11);
+  office.disconnect();
+  office.pass(1h - 1s);
+  CHECK(office.refusal('a') == Refusal::none);
+  office.pass(1h + 2s);
+  CHECK(office.directory.hosts().empty());
+  CHECK(office.directory.size() == 2);  // The scope and the invitation.
+  CHECK(office.enrol(office.invite(), 'b') == Refusal::none);
+  office.pass(2h + 1s);
+  CHECK(office.directory.hosts().empty());
+}
+
+TEST_CASE("a change of forget-after also applies to a host that is away") {
+  Office office;
+  office.forget_after(1h);
+  office.pass(1min);
+  CHECK(office.host('a').expiry_ms != 0);
+  office.forget_after(0h);
+  office.pass(3h);
+  CHECK(office.host('a').expiry_ms == 0);
 }
 
 }

@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "api/json.h"
+#include "api/satellites.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
@@ -94,13 +95,25 @@ Outcome<Exit> run(const Leave& command, Context context) {
   return Exit::no;
 }
 
+// A node of release 0.4 refuses the request.
+void warn_about_satellites(Context context) {
+  const auto list = call<api::ScopeList>(context.access, {"STARLING", "SATELLITES", "SCOPES"});
+  if (!list || list->scopes.empty()) return;
+  context.output.note(
+      "all invitations for satellites were revoked, but that member may have changed scopes or "
+      "admitted satellites, and can pose as their upstream. Check starling satellites scopes; then "
+      "remove each host in starling satellites list, and invite your own again with --name");
+}
+
 Outcome<Exit> run(const Forget& command, Context context) {
   const auto again = "starling cluster forget " + escaped(command.member) +
                      (command.is_expulsion ? " --expel" : "");
   STARLING_TRY(ask_first(command.is_sure, "forgetting a member", again));
   std::vector<std::string> words{"STARLING", "FORGET", command.member};
   if (command.is_expulsion) words.emplace_back("EXPEL");
-  return carry_out(context, words, "forget", "starling members", command.member);
+  const auto exit = carry_out(context, words, "forget", "starling members", command.member);
+  if (exit && command.is_expulsion) warn_about_satellites(context);
+  return exit;
 }
 
 Outcome<Exit> rotate_key(Context context) {

@@ -25,6 +25,7 @@ struct SetScope {
   SatelliteWords read{};
   SatelliteWords local_databases{};
   SatelliteWords upstreams{};
+  std::optional<std::string> forget_after{};  // As typed.
   bool has_yes = false;
 };
 
@@ -54,6 +55,13 @@ constexpr Milliseconds satellite_poll{200};
 SatelliteWords satellites_request(SatelliteWords words) {
   words.insert(words.begin(), {"STARLING", "SATELLITES"});
   return words;
+}
+
+// None if it is not a time of up to ten years.
+std::optional<std::string> as_seconds(const std::string& typed) {
+  const auto time = parse_duration(typed, std::chrono::days{3650});
+  if (!time) return std::nullopt;
+  return std::to_string(std::chrono::ceil<std::chrono::seconds>(*time).count());
 }
 
 // "s1, s2, s3 and 40 more"
@@ -108,12 +116,14 @@ Outcome<Exit> list_scopes(Context context) {
     for (const auto database : scope.local_dbs) local.push_back(std::to_string(database));
     rows.push_back({escaped(scope.name), std::to_string(scope.satellites), std::to_string(scope.db),
                     text::join(read, " "), local.empty() ? "-" : text::join(local, " "),
-                    escaped(text::join(scope.upstreams, " "))});
+                    escaped(text::join(scope.upstreams, " ")),
+                    scope.forget_after_ms ? age_text(Milliseconds{*scope.forget_after_ms}) : "-"});
   }
   if (rows.empty()) {
     context.output.note("this cluster has no scopes; see starling satellites --help");
   } else {
-    context.output.table({"SCOPE", "SATELLITES", "DB", "READ", "LOCAL DBS", "UPSTREAMS"}, rows);
+    context.output.table(
+        {"SCOPE", "SATELLITES", "DB", "READ", "LOCAL DBS", "UPSTREAMS", "FORGET AFTER"}, rows);
   }
   return Exit::yes;
 }
@@ -132,6 +142,12 @@ Outcome<Exit> set_scope(const SetScope& command, Context context) {
   add("--local-db", "LOCALDB", command.local_databases);
   add("--upstream", "UPSTREAM", command.upstreams);
   if (database != 0) typed += " --db " + std::to_string(database);
+  if (command.forget_after) {
+    const auto seconds = as_seconds(*command.forget_after);
+    if (!seconds) return failure("--forget-after: expected a time such as 12h or 7d, up to 3650d");
+    words.insert(words.end(), {"FORGETAFTER", *seconds});
+    typed += " --forget-after " + *command.forget_after;
+  }
 
   const auto list =
       STARLING_TRY(call<api::ScopeList>(context.access, satellites_request({"SCOPES"})));
@@ -157,7 +173,6 @@ Outcome<Exit> list_satellite_invitations(Context context) {
   if (context.output.printed_json(list.line)) return Exit::yes;
   std::vector<SatelliteWords> rows;
   for (const auto& one : list.invitations) {
-    if (one.state != api::SatelliteInvitationState::open) continue;
     const auto end = one.expires_ms;
     rows.push_back({escaped(one.id), escaped(one.scope), escaped(one.name.value_or("(any)")),
                     end ? date_text(*end) + " " + clock_text(*end, false) : "never",
@@ -185,9 +200,8 @@ Outcome<Exit> invite_satellite(const InviteSatellite& command, Context context) 
   if (command.name) words.insert(words.end(), {"NAME", *command.name});
   if (command.valid == "forever") {
     words.emplace_back("FOREVER");
-  } else if (const auto valid = parse_duration(command.valid, std::chrono::days{3650})) {
-    const auto seconds = std::chrono::ceil<std::chrono::seconds>(*valid).count();
-    words.insert(words.end(), {"SECONDS", std::to_string(seconds)});
+  } else if (const auto seconds = as_seconds(command.valid)) {
+    words.insert(words.end(), {"SECONDS", *seconds});
   } else {
     return failure("--valid: expected a time such as 30m, 12h or 7d, up to 3650d, or forever");
   }
@@ -229,13 +243,14 @@ Outcome<Exit> list_satellites(const std::string& scope, Context context) {
   for (const auto& one : list.satellites) {
     rows.push_back({escaped(one.name), escaped(one.scope), presence_text(one, output),
                     escaped(one.member.value_or("-")), escaped(one.release.value_or("-")),
-                    contact_text(one, output)});
+                    contact_text(one, output), escaped(one.invitation)});
     if (one.contested) contested.push_back(one.name);
   }
   if (rows.empty()) {
     output.note("there are no satellites; see starling satellites --help");
   } else {
-    output.table({"NAME", "SCOPE", "STATE", "UPSTREAM", "RELEASE", "LAST CONTACT"}, rows);
+    output.table({"NAME", "SCOPE", "STATE", "UPSTREAM", "RELEASE", "LAST CONTACT", "INVITATION"},
+                 rows);
   }
   if (!contested.empty())
     output.note("claimed by two hosts: " + some_names(contested) + "; see starling doctor");
@@ -326,11 +341,14 @@ Command declare_scopes() {
   starling satellites scopes set shops --read price: --read 'to:{name}:' --local-db 1
   starling satellites scopes set tills --read price: --db 2 --upstream a.example.org:7381
 
-{name} stands for each satellite's name, and needs a separator such as ":" after it. The
+{name} stands for each satellite's name, and needs a separator such as ":" on each side. The
 prefixes are in the database of --db (default 0), which cannot have a maximum TTL.
 
 Satellites download a prefix that you add, and delete their keys under one that you leave out.
 Those that are offline do so when they return. A local database cannot be taken away.
+
+--forget-after is for hosts without a disk, which enrol again after each boot. A satellite is
+forgotten between TIME and twice TIME after its last link, and its name becomes free.
 )"};
   auto& options = set.runs<SetScope>(set_scope);
   set.add("NAME", options.name, "The scope's name: a-z, 0-9 and -");
@@ -340,6 +358,8 @@ Those that are offline do so when they return. A local database cannot be taken 
           "A database that each satellite may write to, and that never leaves it");
   set.add("--upstream ADDRESS", options.upstreams,
           "The HOST:PORT of a member that satellites connect to; by default, this member");
+  set.add("--forget-after TIME", options.forget_after,
+          "Forget satellites that have been away for this long");
   set.add_yes(options.has_yes);
 
   Command command{"scopes", "Define which keys satellites get", R"(
@@ -384,7 +404,7 @@ Command declare_satellite_list() {
     in sync   It is connected, and has held all keys of its scope within the last minute.
     behind    It is connected, but is still downloading or cannot store everything.
     away      It is not connected to any member that is alive.
-    removed   It is refused by all members.
+    removed   It is refused by all members. It stays listed for 30 days.
 
 The state of a satellite that uses another member is that member's last report. It is usually
 less than a minute old.
@@ -437,7 +457,8 @@ only a new one with --name can use the name again.
 )"};
   auto& options = command.runs<ChangeSatellite>(remove_satellite);
   command.add("NAME", options.name, "The satellite");
-  command.add("--expel", options.expels, "Also revoke the shared invitation that it used");
+  command.add("--expel", options.expels,
+              "Also revoke the shared invitation that it used, and name its other hosts");
   command.add_yes(options.has_yes);
   return command;
 }
