@@ -3,6 +3,7 @@
 #   the URL of the package for the host's architecture
 #   CHECKSUM     the package's checksum from SHA256SUMS
 #   INVITATION   from a member: starling invite --uses 20 --valid 24h
+#                or, for satellites: starling satellites invite SCOPE --valid 24h
 # Programs on a host can often read its user data, so keep --uses and --valid as low as you can.
 # To upgrade later, use deploy/ansible/upgrade.yml.
 packages: [curl]

@@ -1,4 +1,4 @@
-# Generated from the Helm chart by tools/manual/manifests.py (a09a45cd9b4e7f7d). README.md says how to use it.
+# Generated from the Helm chart by tools/manual/manifests.py (10e3a5200ff41ee2). README.md says how to use it.
 ---
 # Source: starling/templates/workload.yaml
 apiVersion: policy/v1

@@ -6,9 +6,9 @@ does not run systemd.
 
 Packages: patchelf
 """
+import contextlib
 import os
 import pathlib
-import shlex
 import shlex
 import shutil
 import signal
@@ -136,6 +136,36 @@ def main(folder):
             waiting.kill()
             daemon.terminate()
             daemon.wait(20)
+    with checks.case("join makes a satellite, which starling-ready waits for, but not when it boots without its upstream"), \
+            Cluster(pathlib.Path(folder, "office"), 1) as cluster, contextlib.ExitStack() as services:
+        def start(unit, *options):
+            process = subprocess.Popen(["chroot", "--userspec=starling:starling", root, *exec_start(root, unit), *options])
+            services.enter_context(process)
+            services.callback(process.kill)
+            return process
+
+        inside("sh", "-c", "rm -rf /var/lib/starling/* /etc/starling /root/systemctl")
+        office = cluster.nodes[0]
+        office.redis("MSET", "price:1", "1.99", "wages:1", "secret")
+        office.set_scope("shops", ["price:"])
+        invitation = office.satellite_invitation("shops", "--name", "s17")
+        office.cli("node", "freeze", check=True)  # It admits the host, but sends no data yet.
+        join = subprocess.Popen(["chroot", root, "starling", "join", invitation], stdout=subprocess.PIPE, text=True)
+        wait_until((root / "root/systemctl").exists, 30, "the start of the service")
+        daemon, waiting = start("starlingd", *free_ports), start("starling-ready")
+        wait_until(lambda: "s17" in office.cli("satellites", "list").stdout, 60, "the enrolment")
+        equal(waiting.poll(), None, "the exit code of starling-ready before the download")
+        office.cli("node", "thaw", check=True)
+        contains(join.communicate()[0], "s17 is now a satellite")
+        equal(waiting.wait(60), 0, "the exit code of starling-ready")
+        inside("starling", "get", "wages:1", code=2)
+        inside("grep", "-rF", invitation.partition("@")[0], "/etc/starling", "/var/lib/starling", code=1)
+        office.stop()
+        daemon.terminate()
+        daemon.wait(20)
+        start("starlingd", *free_ports)
+        equal(start("starling-ready").wait(60), 0, "the exit code of starling-ready without an upstream")
+        equal(inside("starling", "get", "price:1").strip(), "1.99")
     with checks.case("the shell completes commands and their options"):
         script = "source /usr/share/bash-completion/completions/starling; COMP_WORDS=({}); COMP_CWORD={}; _starling; " \
                  "echo ${{COMPREPLY[@]}}"

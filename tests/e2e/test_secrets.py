@@ -146,10 +146,10 @@ def running(daemon, office, shop):
 with checks.case("the Helm chart refuses exactly the secret settings"):
     template = (TOP / "deploy/helm/starling/templates/_secrets.tpl").read_text()
     equal(sorted(re.findall(r"^([\w.]+): ", template, re.M)), sorted(map(name_of, SECRETS)))
-with checks.case("the Ansible role shows neither the token nor a diff of the configuration"):
+with checks.case("the Ansible role shows neither the token, nor an invitation, nor a diff of the configuration"):
     for path in (TOP / "deploy/ansible/roles/starling/tasks").glob("*.yml"):
         for task in path.read_text().split("- name: "):
-            assert "{{ starling_token " not in task or "no_log: true" in task, task
+            assert not re.search(r"{{ starling_(token|invitation) ", task) or "no_log: true" in task, task
             assert not re.search(r"(path|dest): \S*starling\.toml", task) or "diff: false" in task, task
 
 with Cluster(count=1) as cluster:

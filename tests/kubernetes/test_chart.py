@@ -46,6 +46,8 @@ def refused_values(space):
             ({"settings": {"memory": "1GiB"}}, "set the value memory"),
             ({"settings": {"peers": {"founders": ["shop-0"]}}}, "set the value founders"),
             ({"application": {"volumes": [{"name": "data"}]}}, "another name"),
+            ({"satellite": {"invitationSecret": "i"}}, "token.existingSecret applies only to members"),
+            ({"satellite": {"invitationSecret": "i"}, "token": {}, "peers": {"hostPort": 7381}}, "peers.hostPort applies only to members"),
             ({"kind": "DaemonSet", "restore": True}, "needs a new release")):
         contains(error_of(render, space, values), reason)
     contains(error_of(space.install, "shop", {"kind": "DaemonSet", "nodeSelector": {"no": "host"}}), "cannot choose founders")
@@ -65,6 +67,7 @@ def secret_values(space):
             ({"settings": {"peers": {"proxi": url}}}, "peers.proxySecret"),
             ({"settings": {"peers": {"seeds": [invitation]}}}, "token.existingSecret"),
             ({"peers": {"proxySecret": url}}, "peers.proxySecret"),
+            ({"satellite": {"invitationSecret": f"sat1{'MARKER' * 6}@office:7381"}, "token": {}}, "under the key invitation"),
             ({"podAnnotations": {"note": invitation}}, "token.existingSecret"),
             ({"podAnnotations": {"starling/settings": "token = 'MARKER'"}}, "set the value settings"),
             ({"application": {"containers": [application]}}, "token.existingSecret")):

@@ -1,13 +1,15 @@
 """Runs the commands of the manual's page on Kubernetes, and those for the plain manifests."""
+import json
 import re
 import shutil
 
 from checks import contains, equal
 from cluster import TOP
 from kube import scenario, wait_for
+from test_chart import error_of
 
 MANUAL, PLAIN = "deploy/manual/operations/kubernetes.md", "deploy/kubernetes/README.md"
-OTHER_LAYOUTS = SIDECAR, DAEMONSET, GITOPS = "Run a sidecar", "Run a node on each host", "GitOps"
+OTHER_LAYOUTS = SIDECAR, DAEMONSET, SATELLITES, GITOPS = "Run a sidecar", "Run a node on each host", "Run satellites", "GitOps"
 
 
 class Page:
@@ -128,6 +130,48 @@ def manual_daemonset(space):
     node = local.status()["id"]
     for _ in range(5):
         contains(redis("starling", "status")[:100], node)
+
+
+@scenario
+def manual_satellites(space):
+    """Satellites get their scope and no token, keep their names, and serve their applications while the office is away."""
+    office = space.install("starling", {"replicas": 1})
+    office[0].redis("MSET", "price:1", "1.99", "wages:1", "secret")
+    contains(Page(space, MANUAL).run(SATELLITES), "satellites in sync: 3 of 3")
+    tills = space.release("tills")
+
+    def read(key):
+        return tills[0].exec("redis-cli", "-p", 7379, "get", key, container="application").stdout.strip()
+
+    def listed():
+        return sorted((one["name"], one["state"]) for one in json.loads(office[0].cli("satellites", "list", "--json").stdout)["satellites"])
+
+    equal(read("price:1"), "1.99")
+    contains(read("wages:1"), "NOPERM")
+    assert "sat1" not in json.dumps(space.get("pods,statefulsets,configmaps")) + space.helm("get", "all", "tills").stdout + tills[0].log()
+    equal(space.get("secrets", "-l", tills.selector)["items"], [], "generated secrets")
+    contains(error_of(tills.upgrade), "cannot become members")
+    contains(error_of(office.upgrade, {"satellite": {"invitationSecret": "tills-invitation"}}), "cannot turn them into satellites")
+
+    office.scale(0)
+    space.helm("upgrade", "tills", TOP / "deploy/helm/starling", "--reset-then-reuse-values", "--set", "memory=128MiB", "--wait")
+    tills.wait_rolled_out()
+    equal(read("price:1"), "1.99")
+    error_of(space.helm, "test", "tills")
+    contains(space.kubectl("logs", "tills-test").stdout, "is not in sync: there is no link")
+    office.scale(1)
+    wait_for(lambda: listed() == [(pod.name, "in_sync") for pod in tills], 300, listed)
+
+    office[0].cli("satellites", "scopes", "set", "tills", "--read", "price:", "--read", "to:{name}:", "--local-db", 1,
+                  "--upstream", "starling-peers:7381")
+    tills[0].delete_with_volume()
+    wait_for(lambda: "name_taken" in tills[0].cli("status", "--json").stdout, 300, "the refusal of the empty pod")
+    office[0].cli("satellites", "remove", "tills-0", "--yes")
+    tills[0].cli("join", office[0].cli("satellites", "invite", "tills", "--name", "tills-0").stdout.strip())
+    tills[0].delete()
+    tills.wait_ready(3)
+    tills[0].cli("check", "--within", "3m")
+    equal((tills[0].status()["satellite"]["name"], read("price:1")), ("tills-0", "1.99"))
 
 
 @scenario

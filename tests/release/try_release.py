@@ -2,6 +2,7 @@
 
 install: the package on Debian 12 and 13 with systemd, the first day; the archive.   image: the two nodes of start.md.
 arm64: package and archive under qemu-user.   fleet: nine hosts with Ansible, an upgrade to starlingd_next under load; cloud-init.
+satellites: an office and its satellites with Ansible, and their upgrade.   compose: deploy/compose/satellite.yaml.
 """
 import contextlib
 import json
@@ -11,6 +12,7 @@ import re
 import secrets
 import subprocess
 import sys
+import tempfile
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path += [str(TOP / "tools/harness"), str(TOP / "tests/e2e")]
@@ -196,22 +198,33 @@ def go_back(host, member):
     equal(host.status()["version"], VERSION)
 
 
+class Operator(Host):
+    """Makes hosts with these names, and runs the playbooks on them. `groups`: their part of the inventory."""
+
+    def __init__(self, names, groups):
+        super().__init__("operator", image_with("trixie", "openssh-client ansible-core"), has_systemd=False)
+        with_ssh = image_with("bookworm", f"{SYSTEMD} python3-apt openssh-server")
+        self.hosts = [Host(name, with_ssh) for name in names]
+        key = self("ssh-keygen -q -N '' -f /root/.ssh/id_ed25519; cat /root/.ssh/id_ed25519.pub")
+        for host in self.hosts:
+            host("mkdir -p /root/.ssh; cat > /root/.ssh/authorized_keys", stdin=key)
+        self.set_groups(groups)
+
+    def set_groups(self, groups):
+        self("cat > /root/hosts", stdin=f"{groups}\n[all:vars]\nansible_user=root\nansible_python_interpreter=/usr/bin/python3\n")
+
+    def play(self, book, variables, flags="", **options):
+        return self("ANSIBLE_HOST_KEY_CHECKING=0 ANSIBLE_PIPELINING=1 ansible-playbook -i /root/hosts "
+                    f"/project/deploy/ansible/{book}.yml -e '{variables}' {flags}", **options)
+
+    def upgrade(self, **options):
+        return self.play("upgrade", f"starling_version={NEXT} starling_release_folder=/project/build/package-next starling_equal_within=40s", **options)
+
+
 def fleet():
-    with_ssh = image_with("bookworm", f"{SYSTEMD} python3-apt openssh-server")
-    hosts = [Host(f"edge-{number}", with_ssh) for number in range(1, 10)]
-    operator = Host("operator", image_with("trixie", "openssh-client ansible-core"), has_systemd=False)
-    key = operator("ssh-keygen -q -N '' -f /root/.ssh/id_ed25519; cat /root/.ssh/id_ed25519.pub")
-    operator("cat > /root/hosts", stdin="[starling]\nedge-[1:9]\n[starling:vars]\nansible_user=root\nansible_python_interpreter=/usr/bin/python3\n")
-    for host in hosts:
-        host("mkdir -p /root/.ssh; cat > /root/.ssh/authorized_keys", stdin=key)
+    operator = Operator([f"edge-{number}" for number in range(1, 10)], "[starling]\nedge-[1:9]")
+    hosts, play, upgrade = operator.hosts, operator.play, operator.upgrade
     released = f"starling_version={VERSION} starling_token={secrets.token_hex()}"
-
-    def play(book, variables, **options):
-        return operator("ANSIBLE_HOST_KEY_CHECKING=0 ANSIBLE_PIPELINING=1 ansible-playbook -i /root/hosts "
-                        f"/project/deploy/ansible/{book}.yml -e '{variables}'", **options)
-
-    def upgrade(**options):
-        return play("upgrade", f"starling_version={NEXT} starling_release_folder=/project/build/package-next starling_equal_within=40s", **options)
 
     def versions():
         return [host.status()["version"] for host in hosts]
@@ -260,7 +273,95 @@ def fleet():
         contains(new("starling check --all --within 60s"), "10 of 10")
 
 
-PARTS = {part.__name__: part for part in (install, image, arm64, fleet)}
+def satellites():
+    groups = "[starling]\noffice\n[starling_satellites]\nshop-[1:2]"
+    operator = Operator(["office", "shop-1", "shop-2"], groups)
+    office, *shops = operator.hosts
+    members = f"starling_version={VERSION} starling_token={secrets.token_hex()}"
+    operator.play("install", members)
+    office("starling satellites scopes set shops --read price: --read 'to:{name}:' --upstream office:7381; starling set to:shop-2:note hello")
+    invitation = office("starling satellites invite shops --valid forever -q").strip()
+    invited = f"starling_version={VERSION} starling_invitation={invitation}"
+
+    with checks.case("the role enrols each host under its name, shows the invitation to nobody, and a second run changes nothing"):
+        shown = operator.play("satellites", invited, "-v --diff")
+        equal([shop.status()["satellite"]["name"] for shop in shops], ["shop-1", "shop-2"])
+        equal(shops[1]("starling get to:shop-2:note").strip(), "hello")
+        assert invitation.partition("@")[0] not in shown + shops[0]("journalctl")
+        equal(shops[0]("stat -c '%n %a' /etc/starling/*"), "/etc/starling/starling.toml 640\n")
+        equal(re.findall(r"changed=(\d+)", operator.play("satellites", invited)), ["0"] * 2)
+    with checks.case("the role gives no token to a satellite, and refuses to enrol a member"):
+        operator.set_groups("[starling]\nshop-1\n[starling_satellites]\noffice")
+        contains(operator.play("install", members, code=2), "shop-1 is a satellite")
+        contains(operator.play("satellites", invited, code=2), "office has run as a member")
+        operator.set_groups(groups)
+        shops[0]("test ! -e /etc/starling/token")
+        office("! grep '^join' /etc/starling/starling.toml")
+    with checks.case("a satellite that boots without its upstream starts its application"):
+        office("systemctl stop starlingd")
+        shops[1]("cat > /etc/systemd/system/till.service; systemctl enable till",
+                 stdin=code_of("members.md", "Start applications with systemd", "ini") + TILL.replace("greeting", "to:shop-2:note"))
+        shops[1].reboot()
+        wait_until(lambda: shops[1]("systemctl is-active till", code=None).strip() == "active", 60, "the application", 0.3)
+        office("systemctl start starling-ready")
+    with checks.case("the role gives the satellites another address"):
+        address = office("hostname -i").strip() + ":7381"
+        operator.play("satellites", invited, f"-e '{json.dumps({'starling_upstreams': [address]})}'")
+        equal([shop.status()["satellite"]["upstream_address"] for shop in shops], [address] * 2)
+    with checks.case("an upgrade stops at the first satellite, which finds no upstream after its restart"):
+        shops[0]("echo STARLING_PEERS_UPSTREAM=127.0.0.1:9 > /etc/starling/environment")
+        contains(operator.upgrade(code=2), "127.0.0.1:9")
+        equal([host.status()["version"] for host in operator.hosts], [NEXT, NEXT, VERSION])
+    with checks.case("the next run goes on, and names that satellite"):
+        contains(operator.upgrade(), "shop-1 is not in sync")
+        equal((shops[1].status()["version"], shops[1].status()["satellite"]["state"]), (NEXT, "in_sync"))
+
+
+def compose():
+    """The satellite is connected to the office's network only after its start."""
+    run("docker", "load", "-i", next(DIST.glob("*_amd64.image.tar.gz")))
+    image, office = f"starling:{VERSION}-amd64", f"{NAME}-office"
+    run("docker", "run", "-d", "--name", office, "--network", NAME, "--network-alias", "office", "--label", NAME, "-e", "STARLING_NAME=office", image)
+
+    def starling(container, *words, **options):
+        return run("docker", "exec", container, "starling", *words, **options).strip()
+
+    def health(container):
+        return run("docker", "inspect", "--format", "{{.State.Health.Status}}", container).strip()
+
+    wait_until(lambda: health(office) == "healthy", 60, "the office", 0.3)
+    starling(office, "set", "price:1", "1.99")
+    starling(office, "satellites", "scopes", "set", "shops", "--read", "price:", "--upstream", "office:7381")
+    invitation = starling(office, "satellites", "invite", "shops", "--name", "s17", "-q")
+    program = "docker-compose" if subprocess.run(["docker", "compose", "version"], capture_output=True).returncode else "docker compose"
+    with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as cleanup:
+        settings = f"{folder}/satellite.toml"
+        options = {"cwd": TOP, "env": os.environ | {
+            "STARLING_IMAGE": image, "STARLING_SETTINGS": settings, "STARLING_NAME": "s17", "COMPOSE_PROJECT_NAME": NAME}}
+        script = re.search(r"```sh\n(.*?)```", (TOP / "deploy/compose/README.md").read_text(), re.S)[1]
+        script = script.replace("INVITATION", invitation).replace("/etc/starling/satellite.toml", settings).replace("docker compose", program)
+        *starting, waiting = script.splitlines()
+        words = [*program.split(), "-f", "deploy/compose/satellite.yaml"]
+        cleanup.callback(run, *words, "down", "-v", **options)
+        with checks.case("a satellite is not healthy before its first download, and then has its keys"):
+            run("sh", "-ec", "\n".join(starting), **options)
+            shop = run(*words, "ps", "-q", **options).strip()
+            wait_until(lambda: "upstream" in starling(shop, "health", code=None), 60, "the daemon", 0.3)
+            equal(health(shop), "starting")
+            run("docker", "network", "connect", NAME, shop)
+            run("sh", "-ec", waiting, **options)
+            equal(starling(shop, "get", "price:1"), "1.99")
+        with checks.case("neither the engine nor the log shows the invitation"):
+            assert invitation.partition("@")[0] not in run("docker", "inspect", shop) + run(*words, "config", **options) + run("docker", "logs", shop)
+        with checks.case("a new container on the same volume is healthy without its upstream, and keeps its name"):
+            run(*words, "up", "-d", "--force-recreate", **options)
+            run("docker", "stop", office)
+            shop = run(*words, "ps", "-q", **options).strip()
+            wait_until(lambda: health(shop) == "healthy", 60, "the health check", 0.3)
+            equal((starling(shop, "get", "price:1"), json.loads(starling(shop, "status", "--json"))["satellite"]["name"]), ("1.99", "s17"))
+
+
+PARTS = {part.__name__: part for part in (install, image, arm64, fleet, satellites, compose)}
 if set(sys.argv[1:]) - set(PARTS):
     sys.exit(__doc__)
 for chosen in sys.argv[1:] or PARTS:

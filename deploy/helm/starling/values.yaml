@@ -29,6 +29,10 @@ restore: false
 token:
   existingSecret: ""   # Key: token. By default, the chart generates RELEASE-token.
 
+# Makes each pod a satellite of another cluster, instead of a member. The pods then need neither founders nor a token.
+satellite:
+  invitationSecret: "" # Key: invitation. The output of `starling satellites invite`.
+
 # The contents of starling.toml, such as {keep_deletes: 7d, resp: {ack: durable}}.
 # peers.forget_after defaults to 3d, or to 30d if the peer port is exposed.
 # Anyone who may list pods can read these, so the chart refuses secret settings here.

@@ -61,7 +61,7 @@ securityContext:
 {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 {{- end }}
 
-{{/* The spec of a pod that runs files/one-cluster.sh. Takes the context, and the script's variables. */}}
+{{/* The spec of a pod that runs a script of files/. Takes the context, and the script's variables. */}}
 {{- define "starling.checkPod" -}}
 {{- $variables := last . }}
 {{- with first . -}}
@@ -70,7 +70,7 @@ restartPolicy: Never
 containers:
   - name: check
     image: {{ .Values.helperImage }}
-    command: [sh, -c, {{ .Files.Get "files/one-cluster.sh" | quote }}]
+    command: [sh, -c, {{ empty .Values.satellite.invitationSecret | ternary "files/one-cluster.sh" "files/satellites.sh" | .Files.Get | quote }}]
     env:
       - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
       - {name: PEERS, value: {{ include "starling.peers" . }}}

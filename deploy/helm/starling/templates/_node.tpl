@@ -18,12 +18,18 @@
     - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
     - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
     - {name: STARLING_NAME, valueFrom: {fieldRef: {fieldPath: {{ eq .Values.kind "DaemonSet" | ternary "spec.nodeName" "metadata.name" }}}}}
+    {{- if not .Values.satellite.invitationSecret }}
     - {name: STARLING_PEERS_ADVERTISE, value: {{ .Values.peers.advertise | default $address | quote }}}
     - {name: STARLING_PEERS_SEEDS, value: {{ join "," $seeds | quote }}}
+    {{- end }}
     - name: STARLING_ADMIN_HOSTS
       value: {{ join "," $hosts | quote }}
+    {{- with .Values.satellite.invitationSecret }}
+    - {name: STARLING_PEERS_JOIN, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: invitation}}}
+    {{- else }}
     - name: STARLING_PEERS_FOUNDERS
       valueFrom: {configMapKeyRef: {name: {{ .Release.Name }}{{ if kindIs "string" .Values.founders }}-founding{{ end }}, key: founders, optional: true}}
+    {{- end }}
     {{- with .Values.peers.proxySecret }}
     - {name: STARLING_PEERS_PROXY, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: proxy}}}
     {{- end }}
@@ -32,8 +38,10 @@
     - {name: redis, containerPort: 7379}
     {{- end }}
     - {name: starling, containerPort: 7380}
+    {{- if not .Values.satellite.invitationSecret }}
     - {name: peers, containerPort: 7381{{ with .Values.peers.hostPort }}, hostPort: {{ . }}{{ end }}}
     - {name: peers-udp, containerPort: 7381, protocol: UDP{{ with .Values.peers.hostPort }}, hostPort: {{ . }}{{ end }}}
+    {{- end }}
   {{- if .Values.application.containers }}
   restartPolicy: Always  # A sidecar starts before the application, and stops after it.
   # The application starts when this probe succeeds. It never gives up, because a first sync can take hours.
@@ -60,6 +68,7 @@ data_dir: /var/lib/starling/data  # The root of a volume belongs to root.
 memory: {{ .Values.memory }}
 admin:
   listen: 0.0.0.0:7380
+{{- if not .Values.satellite.invitationSecret }}
 peers:
   token_file: /etc/starling/token
   role: hub  # Otherwise a new pod that is not immediately reachable behaves for hours as if it were behind NAT.
@@ -68,6 +77,7 @@ peers:
   {{- else }}
   forget_after: 3d
   {{- end }}
+{{- end }}
 resp:
   acl_file: /etc/starling/users.acl
   {{- if not .Values.application.containers }}
@@ -136,7 +146,9 @@ starling/users: |
             {{- if not .Values.clients.usersSecret }}
             - {path: users.acl, fieldRef: {fieldPath: "metadata.annotations['starling/users']"}}
             {{- end }}
+      {{- if not .Values.satellite.invitationSecret }}
       - secret: {name: {{ .Values.token.existingSecret | default (print .Release.Name "-token") }}, items: [{key: token, path: token}]}
+      {{- end }}
       {{- with .Values.clients }}
       {{- if .usersSecret }}
       - secret: {name: {{ .usersSecret }}, items: [{key: users.acl, path: users.acl}]}

@@ -1,6 +1,6 @@
 {{/* The secret settings, and what to do instead. tests/e2e/test_secrets.py compares them with the daemon's table. */}}
 {{- define "starling.secretSettings" -}}
-peers.join: pods join with a token, so put the cluster's token into a Secret under the key token, and set token.existingSecret and settings.peers.seeds
+peers.join: members join with a token, so put the cluster's token into a Secret under the key token, and set token.existingSecret and settings.peers.seeds. For satellites, put the invitation into a Secret under the key invitation, and set satellite.invitationSecret to its name
 peers.proxy: put the URL into a Secret under the key proxy, and set peers.proxySecret to its name
 peers.token: put it into a Secret under the key token, and set token.existingSecret to its name
 {{- end }}
@@ -22,7 +22,7 @@ peers.token: put it into a Secret under the key token, and set token.existingSec
 {{- end }}
 
 {{- /* Under any other name, a secret can be recognised only by its form. */}}
-{{- if regexMatch `s1[-\w]{102}@` (toJson .Values) }}
+{{- if regexMatch `(s1[-\w]{102}|sat1[-\w]{32,})@` (toJson .Values) }}
 {{- fail (printf "an invitation in the values is refused, because %s: %s" $why (get $advice "peers.join")) }}
 {{- end }}
 {{- if regexMatch `://[^"]*@` (print $settings (toJson .Values.peers)) }}

@@ -28,7 +28,9 @@ the founders back, and it outlives an uninstall as the volumes do.
   {{- chunk 3 $names | first | join "," }}
 {{- end }}
 
-{{- if kindIs "slice" .Values.founders }}
+{{- if .Values.satellite.invitationSecret }}{{/* Satellites never found a cluster. */}}
+
+{{- else if kindIs "slice" .Values.founders }}
 {{- if and .Values.founders (eq .Values.kind "StatefulSet") }}
   {{- $first := include "starling.chooseFounders" . }}
   {{- if ne (sortAlpha .Values.founders | join ",") $first }}

@@ -3,7 +3,7 @@ Each generated Secret is a hook that is rendered only while the Secret is missin
 uninstall changes it, and an operator can replace its contents.
 */}}
 {{- $wanted := dict }}
-{{- if not .Values.token.existingSecret }}{{ $_ := set $wanted "token" "token.existingSecret" }}{{ end }}
+{{- if not (or .Values.token.existingSecret .Values.satellite.invitationSecret) }}{{ $_ := set $wanted "token" "token.existingSecret" }}{{ end }}
 {{- if not .Values.application.containers }}
 {{- with .Values.clients }}
 {{- if not (or .passwordSecret .usersSecret) }}{{ $_ := set $wanted "password" "clients.passwordSecret" }}{{ end }}

@@ -7,7 +7,9 @@ spec:
   clusterIP: None
   publishNotReadyAddresses: true  # Nodes must find each other before they are ready.
   selector: {{- include "starling.selector" . | nindent 4 }}
+  {{- if not .Values.satellite.invitationSecret }}
   ports: [{name: peers, port: 7381}]
+  {{- end }}
 {{- if not .Values.application.containers }}
 ---
 apiVersion: v1

@@ -1,5 +1,5 @@
 # starling_version has no default, so that upgrades are always explicit.
-# starling_token has no default either. Keep it in a vault.
+# starling_token (for members) and starling_invitation (for satellites) have no defaults either. Keep them in a vault.
 
 # The directory that contains the release packages, on the Ansible control node.
 starling_release_folder: "{{ playbook_dir }}/../../build/dist"
@@ -9,5 +9,7 @@ starling_seeds: "{{ starling_seed_hosts | product([':7381']) | map('join') | lis
 # The node names of the seeds. Set this too if you change starling_name.
 starling_founders: "{{ starling_seed_hosts }}"
 starling_name: "{{ inventory_hostname }}"
-# How long to wait for the members to get in sync.
+# For satellites: the members to connect to, as HOST:PORT. If there are none, the addresses of the scope apply.
+starling_upstreams: []
+# How long to wait for a host to get in sync.
 starling_equal_within: 5m

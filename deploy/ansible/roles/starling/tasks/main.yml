@@ -5,23 +5,23 @@
     fail_msg: Set starling_token to a random string of at least 32 characters, for example from "openssl rand -hex 32".
     quiet: true
 
-- ansible.builtin.import_tasks: facts.yml
-
-- when: not starling_installed.stdout.startswith('installed ')
-  block:
-    - ansible.builtin.import_tasks: copy.yml
-    - ansible.builtin.import_tasks: package.yml
-
-- name: Create the configuration
-  ansible.builtin.command:
-    argv: [starling, init, --name, "{{ starling_name }}"]
-    creates: /etc/starling/starling.toml
+- ansible.builtin.import_tasks: install.yml
 
 - name: Get the node's status
   ansible.builtin.command: starling status --json
   register: starling_status
   changed_when: false
   failed_when: false
+
+- name: Look for the enrolment of a satellite
+  ansible.builtin.stat: {path: /var/lib/starling/satellite, get_checksum: false}
+  register: starling_enrolment
+
+- name: Check that the host is no satellite, which must never get the token
+  ansible.builtin.assert:
+    that: not starling_enrolment.stat.exists
+    fail_msg: "{{ inventory_hostname }} is a satellite; move it to the group starling_satellites"
+    quiet: true
 
 - name: Record which hosts are ready members
   ansible.builtin.set_fact:
