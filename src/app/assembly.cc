@@ -320,7 +320,8 @@ void Assembly::Impl::make_upstream_service() {
           .node = *node,
           .deliver = to_node(),
           .hello = {.digest_version = merkle::digest_version, .run = run_id, .release = version},
-          .check_lone_and_empty = [this] { return joins->check_lone_and_empty(); },
+          .digest_key = core::Bytes{digest_key_of(secure_peers->credentials().secret).stored()},
+          .check_may_become_satellite = [this] { return joins->check_may_become_satellite(); },
           .notice = notifier(),
           .restart =
               [this](const std::string& why) {
@@ -349,9 +350,9 @@ void Assembly::Impl::submit(node::Event event) {
 
 void Assembly::Impl::make_services() {
   if (!is_satellite()) {
-    office = std::make_unique<SatelliteOffice>(SatelliteOffice::Parts{
-        identity.id, loop, *workers, data_dir.store(), *node, *driver, *secure_peers, address,
-        network->satellites(), rules->documents(), notifier()});
+    office = std::make_unique<SatelliteOffice>(
+        SatelliteOffice::Parts{identity.id, loop, data_dir.store(), *node, *driver, *secure_peers,
+                               address, network->satellites(), rules->documents(), notifier()});
     if (!invitation) office->begin();
   }
   operators = std::make_unique<OperatorService>(
@@ -492,7 +493,7 @@ void Assembly::Impl::introduce() {
     give_up(begun.error());
   driver->start();
   disk->start();
-  if (is_satellite()) upstream->start();
+  upstream->start();
   housekeep();
 }
 

@@ -38,6 +38,7 @@ node::NodeOptions Configuration::node_options(const Credentials& credentials) co
     if (voucher->kind == identity::VoucherKind::token) options.invitation = voucher->token;
   }
   options.cluster_secret = secret;
+  options.digest_key = digest_key_of(secret).stored();
   options.cut_sums_bytes_max = std::min(options.cut_sums_bytes_max, memory_.settling);
   options.recent_records_bytes = memory_.records;
   options.stored_keys_bytes = memory_.records / 6;

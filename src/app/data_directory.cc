@@ -19,6 +19,16 @@ namespace {
 // Addresses in the copy of the identity may be this old. Changes of members are copied immediately.
 constexpr core::Duration identity_copy_interval = std::chrono::seconds{60};
 
+const char* advice_for_lost_store(const std::string& data_dir) {
+  const auto enrolment = read_enrolment(data_dir);
+  if (enrolment && enrolment->answer) {
+    return ". Move everything except the file named satellite out of the directory, and restart. "
+           "This satellite then downloads its scope again, and its local databases are empty";
+  }
+  return ". Move the directory aside and restart, then run starling invite on another member and "
+         "starling join here to copy the data from the cluster";
+}
+
 }
 
 core::Result<void> DataDirectory::open(const store::RocksOptions& options, const Reader& read) {
@@ -32,6 +42,8 @@ core::Result<void> DataDirectory::open(const store::RocksOptions& options, const
     auto marked = store::mark_damaged(settings_.data_dir, opened.error().detail);
     opened = marked ? open_once(options, read) : marked;
   }
+  if (!opened && opened.error().code == core::Errc::corrupt && !store_)
+    opened.error().detail += advice_for_lost_store(settings_.data_dir);
   if (opened) files_in_quarantine_ = store::files_in_quarantine(settings_.data_dir);
   return opened;
 }
@@ -50,6 +62,10 @@ core::Result<void> DataDirectory::open_once(const store::RocksOptions& options,
   if (opened.salvage) {
     STARLING_TRY(note_salvage(*opened.salvage));
   }
+  STARLING_TRY(convert_store(store_, options, loop_.now().wall, [this](std::uint64_t records) {
+    Supervisor{}.busy("becoming a satellite: " + std::to_string(records) + " records");
+    notice({core::Severity::info, "store", "keeping the keys of the scope, and erasing the rest"});
+  }));
   STARLING_TRY(prepare_identity());
   return read();
 }

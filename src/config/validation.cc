@@ -5,6 +5,7 @@
 #include "config/catalogue.h"
 #include "config/text_file.h"
 #include "identity/join_token.h"
+#include "identity/satellite_invitation.h"
 
 namespace starling::config {
 namespace {
@@ -124,6 +125,10 @@ class Validation {
     if (!peers.has_token()) return {};
     const bool is_file = !peers.token_file.empty();
     const auto* const key = is_file ? "token_file" : "token";
+    if (identity::SatelliteInvitation::is_one(peers.join)) {
+      return broken("peers", key,
+                    "a satellite must not have a token, with which a thief could make it a member");
+    }
     if (is_file && !peers.token.empty())
       return broken("peers", key, "set either token or token_file");
     const auto text =

@@ -32,7 +32,7 @@ class SatelliteInvitation {
   // Members store these two. They are not enough to enrol.
   const core::Bytes& key_hash() const { return key_.hash(); }
   core::Bytes answer_key() const { return key_.secret_for("starling/satellite-answer/v1"); }
-  // Signs: call it on a worker.
+  // Signs, which takes about 1 ms.
   core::Result<core::Bytes> prove(core::BytesView binding) const;
 
  private:

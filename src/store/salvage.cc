@@ -53,10 +53,8 @@ std::unexpected<core::Error> failure(const std::string& path, const rocksdb::Sta
                                   path, status.ToString()));
   }
   return core::fail(core::Errc::corrupt,
-                    fmt::format("the store at {} is damaged and cannot be repaired ({}). Move the "
-                                "directory aside and restart, then run starling invite on another "
-                                "member and starling join here to copy the data from the cluster",
-                                path, status.ToString()));
+                    fmt::format("the store at {} is damaged and cannot be repaired ({})", path,
+                                status.ToString()));
 }
 
 // ---- one table file ----------------------------------------------------------------------------

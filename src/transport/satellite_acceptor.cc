@@ -125,7 +125,9 @@ struct SatelliteAcceptor::Impl {
       workers.emplace(
           loop, net::WorkerOptions{
                     .threads = 1, .jobs_max = 2 * limits::links_half_open_max, .niceness = 10});
-    SatellitePeer peer{.link = id, .key = {}, .name = {}, .release = {}, .address = address};
+    // Without the port, so that the log can fold the lines about a satellite that keeps connecting.
+    const auto host = address.substr(0, address.rfind(':'));
+    SatellitePeer peer{.link = id, .key = {}, .name = {}, .release = {}, .address = host};
     auto connection = std::make_unique<SatelliteConnection>(
         loop, *workers, tls.accept(), std::move(stream), options.times, counters.traffic);
     auto& link = links.emplace(id, Link{std::move(connection), std::move(peer)}).first->second;

@@ -51,7 +51,7 @@ struct SatellitePeer {
   core::Bytes key;  // The hash of its key.
   std::string name;
   std::string release;  // As it claims. Printable ASCII, and short.
-  std::string address;  // Where its connection comes from, "host:port".
+  std::string address;  // The host that its connection comes from.
 };
 
 // What the acceptor asks about the satellites of a cluster, and what it reports. All calls come
@@ -88,7 +88,7 @@ struct SatelliteAcceptorOptions {
   std::size_t links_max = satellite::limits::satellites_max;  // Including handshakes.
   std::size_t queued_bytes_max = limits::satellite_queues_bytes_max;
   SatelliteTimes times{};
-  SatelliteCompression::Options compression{};
+  CodecOptions compression{};
 };
 
 // Since the start.

@@ -2,7 +2,6 @@
 // One end of a connection between a satellite and a member: TLS, messages of any size in frames of
 // a bounded size, keepalives, and the detection of a dead peer. See schema/satellite.capnp.
 
-#include <bitset>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -11,7 +10,6 @@
 #include <string>
 
 #include "core/bytes.h"
-#include "core/key.h"
 #include "core/result.h"
 #include "identity/secure_stream.h"
 #include "net/watches.h"
@@ -19,6 +17,7 @@
 #include "transport/compression.h"
 #include "transport/framing.h"
 #include "transport/limits.h"
+#include "transport/message_codec.h"
 
 namespace starling::transport {
 
@@ -36,18 +35,13 @@ struct SatelliteTimes {
 // Applies the settings for compression to requests and replies.
 class SatelliteCompression {
  public:
-  // As in LinkOptions. Compressed messages are accepted in any case.
-  struct Options {
-    bool compresses = true;
-    std::bitset<core::databases> uncompressed_databases{};
-  };
-  explicit SatelliteCompression(Options options) : options_{options} {}
+  explicit SatelliteCompression(CodecOptions options) : options_{options} {}
 
   core::Bytes compress(core::Bytes message, const satellite::Scope& scope);
   core::Result<core::Bytes> expand(core::Bytes message);
 
  private:
-  Options options_;
+  CodecOptions options_;
   Compressor compressor_;
 };
 

@@ -72,7 +72,7 @@ void UpstreamLink::on_connected(std::unique_ptr<net::ByteStream> stream) {
   const auto* const secrets = std::get_if<SatelliteSecrets>(&options_.credential);
   auto session = tls_.connect(target().dialler->address(),
                               satellite_server_name(secrets ? secrets->digest_key : ""));
-  connection_ = std::make_shared<SatelliteConnection>(loop_, workers_, std::move(session),
+  connection_ = std::make_unique<SatelliteConnection>(loop_, workers_, std::move(session),
                                                       std::move(stream), options_.times, traffic_);
   connection_->start(wire::limits::satellite_answer_bytes_max,
                      {.on_ready = [] {},
@@ -90,17 +90,11 @@ void UpstreamLink::on_connected(std::unique_ptr<net::ByteStream> stream) {
 // hello before its own has left, and look like a network fault.
 void UpstreamLink::greet() {
   if (std::exchange(has_greeted_, true)) return;
-  const auto* const invitation = std::get_if<identity::SatelliteInvitation>(&options_.credential);
-  if (invitation == nullptr) return connection_->send(wire::encode_satellite_hello(options_.hello));
-  const auto hello = std::make_shared<wire::SatelliteHello>(options_.hello);
-  const auto prove = [hello, invitation = *invitation, binding = connection_->tls().binding()] {
-    hello->invitation_proof = invitation.prove(binding).value_or("");
-  };
-  const auto send_hello = [hello, weak = std::weak_ptr{connection_}] {
-    if (const auto connection = weak.lock()) connection->send(wire::encode_satellite_hello(*hello));
-  };
-  // If the workers are busy, the greeting times out.
-  static_cast<void>(workers_.submit(prove, send_hello));
+  auto hello = options_.hello;
+  if (const auto* const invitation =
+          std::get_if<identity::SatelliteInvitation>(&options_.credential))
+    hello.invitation_proof = invitation->prove(connection_->tls().binding()).value_or("");
+  connection_->send(wire::encode_satellite_hello(hello));
 }
 
 void UpstreamLink::on_answer(core::BytesView message) {

@@ -42,7 +42,7 @@ struct UpstreamLinkOptions {
   wire::SatelliteHello hello;          // Without the proof.
   DialOptions dial{};
   SatelliteTimes times{};
-  SatelliteCompression::Options compression{};
+  CodecOptions compression{};
 };
 
 class UpstreamLink {
@@ -110,8 +110,8 @@ class UpstreamLink {
   std::size_t current_ = 0;
   Stage stage_ = Stage::idle;
   pacing::Traffic traffic_;
-  // Kept after it is closed, because it may be running a callback. A worker holds it weakly.
-  std::shared_ptr<SatelliteConnection> connection_;
+  // Kept after it is closed, because it may be running a callback.
+  std::unique_ptr<SatelliteConnection> connection_;
   bool has_greeted_ = false;
   // Of the present link, or the last one.
   satellite::LinkId link_{};

@@ -125,6 +125,23 @@ def upgrade_in_place(a, b, c):
         write_and_join(a, UNSENT | recovered, peers__token_file=kept / "token", peers__seeds=[a.peer_address])
 
 
+def convert_to_satellite(a, b):
+    with checks.case("an upgraded member hands over its unsent write, and becomes a satellite without a download"):
+        for node in a, b:
+            copy_unnoticed(kept / node.name, node.data_dir)
+            node.start()
+        a.cluster.wait_ready().wait_equal()
+        says(b, "satellites scopes set old --read ''")
+        says(a, "cluster leave --yes")
+        a.cli("join", b.satellite_invitation("old"), check=True)
+        equal(a.wait_satellite()["records_stored"], 0)
+        equal(contents(a.redis_port, 0), DATABASE_0 | UNSENT)
+        for command in NEW_WRITES:
+            b.redis(*command)
+        says(b, "satellites wait old")
+        equal(contents(a.redis_port, 0), DATABASE_0 | UNSENT | AFTER_NEW_WRITES)
+
+
 def move_to_another_host(node):
     with checks.case("years later and on another host, the store takes a new id and keeps its data"):
         shutil.copytree(kept / node.name, node.data_dir)
@@ -139,6 +156,8 @@ def restore_backup(node):
         says(node, f"backup restore {kept}/backup --data-dir {node.data_dir}")
         check_data(node.start().wait_ready())
         check_rules(node)
+        # The other members may still run 0.4, and must be able to rejoin.
+        assert not (node.data_dir / "cluster.secret").read_bytes().startswith(b"HKDF")
     with checks.case("the restored node starts a new cluster, and still has its history"):
         says(node, "node adopt --yes")  # Until then it counts as behind, and reports its whole history as a gap.
         check_history(node.wait_ready())
@@ -162,6 +181,8 @@ with tempfile.TemporaryDirectory(prefix="starling-") as temporary:
         archive.extractall(kept, filter="data")
     with hosts(3, SAME_HOUR) as nodes:
         upgrade_in_place(*nodes)
+    with hosts(2, SAME_HOUR) as nodes:
+        convert_to_satellite(*nodes)
     with hosts(1, YEARS_LATER, host_id="another") as nodes:
         move_to_another_host(*nodes)
     with hosts(1, SAME_HOUR) as nodes:

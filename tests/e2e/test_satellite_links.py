@@ -67,9 +67,10 @@ def joins():
         equal((joined["satellite"], joined["scope"], joined["changed"]), (shop.name, "shops", True))
         equal(shop.redis("GET", "price:1"), b"first")
         receives(shop, second)
-    with checks.case("a repeated join changes nothing, and other invitations are refused"):
+    with checks.case("a repeated join changes nothing, and an invitation for a member is refused"):
         contains(shop.cli("join", invitation, check=True).stdout, "already a satellite")
-        contains(refusal_of(shop, office.satellite_invitation("shops")), "starling satellites move")
+        contains(refusal_of(shop, office.satellite_invitation("shops")), "this satellite's name")
+        receives(shop, office)
         contains(refusal_of(shop, office.invitation()), "is for a member")
     with checks.case("a satellite has no peer port, keeps its secret private, and is on no roster"):
         equal([line for line in shop.run("ss", "-Hlntu").stdout.splitlines() if shop.peer_address in line], [])
@@ -150,9 +151,63 @@ def removals_and_copies(invitation):
         kiosk.wait_satellite(upstream=office.name)
         clone.start(data_dir=clone.folder / "twin")
         kiosk.wait_satellite(refusal="copied")
+        contains(office.log(), f"starling satellites remove {kiosk.name}")  # A later case follows this advice.
         clone.stop()
         kiosk.kill(signal.SIGHUP)
         kiosk.wait_satellite()
+
+
+def new_invitations():
+    def restart_with(invitation):
+        enrolments = kiosk.log().count("has enrolled")
+        kiosk.stop()
+        kiosk.start(peers__join=invitation, host_id="first", data_dir=kiosk.folder / "today")
+        return enrolments
+
+    def enrols_with(invitation, name):
+        enrolments = restart_with(invitation)
+        wait_until(lambda: kiosk.log().count("has enrolled") > enrolments, 60, "the enrolment")
+        kiosk.wait_satellite(state="in_sync", name=name)
+
+    with checks.case("a satellite that is still admitted keeps its name when its setting gets a new invitation"):
+        enrols_with(office.satellite_invitation("shops"), kiosk.name)
+    with checks.case("a removed satellite enrols again with a new invitation in its setting"):
+        office.cli("satellites", "remove", kiosk.name, "--yes", check=True)
+        enrols_with(office.satellite_invitation("shops", "--name", "kiosk-2"), "kiosk-2")
+        office.cli("satellites", "remove", "kiosk-2", "--yes", check=True)
+        office.set_scope("kiosks", ["price:"])
+        configured = office.satellite_invitation("kiosks")
+        enrolments = restart_with(configured)
+        wait_until(lambda: kiosk.log().count("has enrolled") > enrolments, 60, "the enrolment")
+        kiosk.wait_satellite(state="in_sync", scope="kiosks")
+    with checks.case("a linked satellite enrols again by command, and does not go back to the invitation in its setting"):
+        kiosk.cli("join", office.satellite_invitation("shops", "--name", "kiosk-3"), check=True)
+        enrolments = restart_with(configured)
+        kiosk.wait_satellite(state="in_sync", name="kiosk-3")
+        receives(kiosk, office)
+        equal(kiosk.log().count("has enrolled"), enrolments)
+
+
+def accidents():
+    with checks.case("a satellite that keeps connecting does not fill the member's log"):
+        for _ in range(3):
+            shop.kill()
+            shop.start().wait_satellite()
+        # The log folds lines with the same text.
+        texts = {line.partition("msg=")[2] for line in office.log().splitlines() if f"has connected from {shop.address}" in line}
+        equal(len(texts), 1, texts)
+    with checks.case("a satellite whose store cannot be repaired gets advice that keeps its name"):
+        shop.stop()
+        for manifest in shop.data_dir.glob("MANIFEST-*"):
+            manifest.write_bytes(b"x" * manifest.stat().st_size)
+        shop.start()
+        wait_until(lambda: not shop.is_running(), 30, "the exit")
+        contains(shop.log_tail(), "Move everything except the file named satellite")
+        (shop.folder / "aside").mkdir()
+        for path in set(shop.data_dir.iterdir()) - {shop.data_dir / "satellite"}:
+            path.rename(shop.folder / "aside" / path.name)
+        shop.start().wait_satellite(state="in_sync", name=shop.name)
+        receives(shop, office)
 
 
 with Cluster(count=2) as cluster:
@@ -164,4 +219,6 @@ with Cluster(count=2) as cluster:
     shared = joins()
     outages(shared)
     removals_and_copies(shared)
+    new_invitations()
+    accidents()
 checks.end()

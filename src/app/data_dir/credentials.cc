@@ -39,6 +39,9 @@ constexpr auto certificate_name = "clients.crt";
 constexpr auto certificate_key_name = "clients.key";
 constexpr std::size_t file_bytes_max = 3 * core::limits::welcome_bytes_max;  // Two rosters fit.
 constexpr std::size_t secret_bytes = 32;
+// Begins a secret whose digest key is derived with HKDF. The choice thus travels with the secret,
+// and no message or file has to name it. The other 192 bits are random.
+constexpr core::BytesView hkdf_mark = "HKDF-v1:";
 
 // None if there is no such file.
 core::Result<std::optional<std::uint64_t>> read_id_file(const fs::path& path) {
@@ -140,7 +143,8 @@ core::Result<void> finish_adoption(const ports::Store& store, const std::string&
 }
 
 // A node that has its key once had the secret, too.
-core::Result<core::Bytes> recall_secret(const fs::path& folder, bool may_be_missing) {
+core::Result<core::Bytes> recall_secret(const ports::Store& store, const fs::path& folder,
+                                        bool may_be_missing) {
   auto known = STARLING_TRY(read_private(folder / secret_name));
   // A power cut can leave a file of zeros.
   const bool is_whole = known && known->size() == secret_bytes &&
@@ -153,10 +157,25 @@ core::Result<core::Bytes> recall_secret(const fs::path& folder, bool may_be_miss
                           "member's data directory");
   }
   auto secret = identity::random_bytes(secret_bytes);
+  // The members of a restored cluster may still run release 0.4, which does not know the mark.
+  const auto roster = STARLING_TRY(read_roster(store));
+  if (roster.size() <= 1 || roster.is_upgraded()) secret.replace(0, hkdf_mark.size(), hkdf_mark);
   STARLING_TRY(write_private(folder / secret_name, secret));
   return secret;
 }
 
+}
+
+merkle::DigestKey digest_key_of(core::BytesView secret) {
+  if (!secret.starts_with(hkdf_mark)) return merkle::DigestKey{secret};
+  // HKDF-Expand of RFC 5869. A random secret needs no extraction.
+  core::Bytes key;
+  core::Bytes block;
+  for (char counter = 1; key.size() < merkle::DigestKey::bytes; ++counter) {
+    block = identity::hmac_sha256(secret, block + "starling/digest-key/v1" + counter);
+    key += block;
+  }
+  return merkle::DigestKey::from_stored(key);
 }
 
 identity::KnownExpulsions expulsions_in(const membership::Roster& roster) {
@@ -236,7 +255,7 @@ core::Result<Credentials> recall_credentials(ports::Store& store, const std::str
       read_id_file(folder / next_joined_name).value_or(std::nullopt).value_or(0) != 0;
   if (std::error_code error; !is_bound && !fs::exists(folder / next_secret_name, error))
     fs::remove(folder / next_key_name, error);
-  auto secret = STARLING_TRY(recall_secret(folder, !has_key));
+  auto secret = STARLING_TRY(recall_secret(store, folder, !has_key));
   const auto invitation = STARLING_TRY(read_id_file(folder / joined_name));
   STARLING_TRY(finish_adoption(store, data_dir));
   const auto restored = STARLING_TRY(read_id_file(folder / restored_name));
@@ -246,6 +265,19 @@ core::Result<Credentials> recall_credentials(ports::Store& store, const std::str
   if (restored) credentials.restored_from = core::ClusterId{*restored};
   credentials.admission = admission;
   return credentials;
+}
+
+core::Result<void> discard_credentials(const std::string& data_dir) {
+  for (const std::string name : {key_name, secret_name, joined_name, admission_name, restored_name,
+                                 next_decision_name, "invitations", "identity.copy"}) {
+    for (const auto* const suffix : {"", ".draft", ".next", ".next.draft"}) {
+      const auto path = fs::path{data_dir} / (name + suffix);
+      std::error_code error;
+      fs::remove(path, error);
+      if (error) return store::file_error(path, error);
+    }
+  }
+  return store::make_durable(data_dir);
 }
 
 void discard_next_secret(const std::string& data_dir) {

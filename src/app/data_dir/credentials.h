@@ -32,6 +32,7 @@
 #include "identity/tls.h"
 #include "identity/voucher.h"
 #include "membership/roster.h"
+#include "merkle/hash.h"
 #include "node/api/entry.h"
 #include "ports/store.h"
 #include "resp/dispatch/users.h"
@@ -56,6 +57,10 @@ struct Credentials {
   std::optional<core::ClusterId> restored_from{};
   Admission admission = Admission::confirmed;
 };
+
+// Does not block. Satellites get this key. It does not reveal a secret that release 0.5 or later
+// has made for a cluster without older members.
+merkle::DigestKey digest_key_of(core::BytesView secret);
 
 // For vouchers. Does not block.
 identity::KnownExpulsions expulsions_in(const membership::Roster& roster);
@@ -83,6 +88,8 @@ core::Result<Credentials> recall_credentials(ports::Store& store, const std::str
 core::Result<void> set_next_decision(const std::string& data_dir, core::BytesView decision);
 core::Result<core::Bytes> next_decision(const std::string& data_dir);
 
+// Removes the key, the cluster secret, and all other files above that describe a membership.
+core::Result<void> discard_credentials(const std::string& data_dir);
 // Removes the secret of a cluster that this node does not join after all.
 void discard_next_secret(const std::string& data_dir);
 // Removes a next key that an earlier attempt has left. Somebody may have copied it since.

@@ -11,11 +11,13 @@
 #include "identity/satellite_invitation.h"
 #include "satellite/saved_state.h"
 #include "store/discard.h"
+#include "store/durable_files.h"
+#include "store/keep_only.h"
 
 namespace starling::app {
 namespace {
 
-constexpr std::size_t enrolment_fields = 7;
+constexpr std::size_t enrolment_fields = 8;
 
 std::filesystem::path enrolment_path(const std::string& data_dir) {
   return std::filesystem::path{data_dir} / "satellite";
@@ -25,6 +27,7 @@ core::Result<SatelliteEnrolment> decode_enrolment(core::BytesView bytes) {
   const auto fields = node::decode_meta_list(bytes);
   if (fields.size() < enrolment_fields) return core::fail(core::Errc::malformed, "truncated");
   SatelliteEnrolment enrolment{.invitation = node::decode_meta_number(fields[3]),
+                               .configured = node::decode_meta_number(fields[7]),
                                .host_name = fields[4],
                                .spare_address = fields[5],
                                .is_new = !fields[6].empty()};
@@ -36,29 +39,46 @@ core::Result<SatelliteEnrolment> decode_enrolment(core::BytesView bytes) {
   return enrolment;
 }
 
-core::Result<void> check_lone_and_empty(const ports::Store& store, core::Hlc now) {
-  const auto roster = STARLING_TRY(read_roster(store));
+enum class Past : std::uint8_t {
+  none,    // The store has no keys and no other members.
+  left,    // A member has taken over all its data.
+  in_use,  // It may hold the only copy of a write.
+};
+
+core::Result<Past> past_of(const ports::Store& store, core::WallTime wall) {
+  const auto id = STARLING_TRY(read_identity(store)).id;
   const auto left_as = STARLING_TRY(read_number(store, ports::Meta::left_as));
-  const auto has_keys = STARLING_TRY(store::has_live_keys(store, now));
-  if (roster.size() <= 1 && left_as == 0 && !has_keys) return {};
-  return core::fail(core::Errc::bad_setting,
-                    "[peers] join: only an empty host can become a satellite, but this node " +
-                        std::string{has_keys ? "holds data" : "has been a member of a cluster"} +
-                        ". Empty its data directory, or remove the setting");
+  if (id && id.value == left_as) return Past::left;
+  const auto roster = STARLING_TRY(read_roster(store));
+  if (roster.size() > 1) return Past::in_use;
+  const auto now = STARLING_TRY(time_of_store(store, wall));
+  const bool has_keys = STARLING_TRY(store::has_live_keys(store, now));
+  return has_keys ? Past::in_use : Past::none;
 }
 
-// The host may have run as a cluster of its own. A satellite's horizon is zero.
-core::Result<void> forget_lone_past(ports::Store& store, core::Hlc now) {
-  STARLING_TRY(store::discard_dead_keys(store, now));
-  using enum ports::Meta;
-  const auto zero = core::little_endian(0);
-  return write_meta(store, {{horizon, zero},
-                            {completeness, zero},
-                            {acknowledged, zero},
-                            {first_sync, zero},
-                            {purge_progress, {}},
-                            {frozen, {}},
-                            {tree, {}}});
+// Everything that is not named here is erased, including the roster, the horizon and the
+// completeness. The dead keys of a lone node would hide the cluster's older values.
+core::Result<store::StorePart> part_to_keep(const ports::Store& store, Past past,
+                                            const satellite::Scope& scope) {
+  store::StorePart part;
+  satellite::SavedState state{.scope = std::make_shared<const satellite::Scope>(scope),
+                              .own_databases = scope.local_databases};
+  if (past == Past::left) {
+    part.keys = scope.ranges();
+    // The member has purged deletes up to there. An upstream that lags could bring the keys back.
+    state.horizon = {STARLING_TRY(read_number(store, ports::Meta::horizon))};
+    // A key that the member had yet to receive must not read as a missing one.
+    const auto first_sync = STARLING_TRY(read_number(store, ports::Meta::first_sync));
+    if (first_sync == std::to_underlying(node::FirstSync::done)) {
+      for (const auto& keys : part.keys) state.loaded.insert(keys.begin);
+    }
+    // Node time must not go back, and the entries of streams wait for their writers' bounds.
+    for (const auto name : {ports::Meta::clock, ports::Meta::clock_lease, ports::Meta::heard}) {
+      if (auto value = STARLING_TRY(store.read_meta(name))) part.facts.emplace_back(name, *value);
+    }
+  }
+  part.facts.emplace_back(ports::Meta::satellite, state.encode());
+  return part;
 }
 
 // The new enrolment may be for another scope or cluster, whose stamps say nothing about the old.
@@ -116,12 +136,37 @@ core::Result<void> write_enrolment(const std::string& data_dir,
           {stored(enrolment.next_key), stored(enrolment.key),
            enrolment.answer ? wire::encode_satellite_answer(*enrolment.answer) : core::Bytes{},
            core::little_endian(enrolment.invitation), enrolment.host_name, enrolment.spare_address,
-           enrolment.is_new ? "new" : ""}));
+           enrolment.is_new ? "new" : "", core::little_endian(enrolment.configured)}));
 }
 
 void discard_enrolment(const std::string& data_dir) {
   std::error_code error;
   std::filesystem::remove(enrolment_path(data_dir), error);
+}
+
+core::Result<void> convert_store(std::unique_ptr<store::RocksStore>& store,
+                                 const store::RocksOptions& options, core::WallTime wall,
+                                 const store::Progress& progress) {
+  const auto& data_dir = options.path;
+  auto enrolment = STARLING_TRY(read_enrolment(data_dir));
+  const auto saved = STARLING_TRY(store->read_meta(ports::Meta::satellite)).value_or("");
+  if (!enrolment.answer || !saved.empty()) return {};
+  const auto past = STARLING_TRY(past_of(*store, wall));
+  if (past == Past::in_use) {
+    // An application has written to the lone node just before its restart, so it stays one.
+    if (enrolment.is_new) discard_enrolment(data_dir);
+    return {};
+  }
+  auto part = STARLING_TRY(part_to_keep(*store, past, enrolment.answer->grant.scope));
+  // The store comes last, because it shows whether these steps are still due.
+  const auto quarantine = std::filesystem::path{data_dir} / "quarantine";
+  std::error_code error;
+  std::filesystem::remove_all(quarantine, error);
+  if (error) return store::file_error(quarantine, error);
+  STARLING_TRY(discard_credentials(data_dir));
+  STARLING_TRY(store::keep_only(store, options, std::move(part), progress));
+  enrolment.is_new = false;
+  return write_enrolment(data_dir, enrolment);
 }
 
 core::Result<bool> prepare_satellite(ports::Store& store, const config::Settings& settings,
@@ -131,20 +176,22 @@ core::Result<bool> prepare_satellite(ports::Store& store, const config::Settings
   auto enrolment = STARLING_TRY(read_enrolment(data_dir));
   // A store that has mirrored records stays a satellite's, even if the file is lost.
   const auto saved = STARLING_TRY(store.read_meta(ports::Meta::satellite)).value_or("");
-  const bool was_satellite = enrolment.answer || !saved.empty();
   const bool has_invitation = identity::SatelliteInvitation::is_one(settings.peers.join);
-  if (!was_satellite && !has_invitation) return false;
+  if (!enrolment.answer && saved.empty()) {
+    if (!has_invitation) return false;
+    const auto past = STARLING_TRY(past_of(store, wall));
+    // It enrols as soon as a member has confirmed its removal.
+    if (past == Past::left) return false;
+    if (past == Past::in_use) {
+      return core::fail(core::Errc::bad_setting,
+                        "[peers] join: this node cannot become a satellite, because it holds data "
+                        "or is a member of a cluster. Start it without this setting, and run "
+                        "starling cluster leave; or empty its data directory");
+    }
+  }
 
-  const auto now = STARLING_TRY(time_of_store(store, wall));
-  if (!was_satellite) {
-    STARLING_TRY(check_lone_and_empty(store, now));
-  }
-  if (saved.empty()) {
-    STARLING_TRY(forget_lone_past(store, now));
-  } else if (enrolment.is_new) {
-    STARLING_TRY(forget_earlier_upstreams(store, saved));
-  }
   if (std::exchange(enrolment.is_new, false)) {
+    STARLING_TRY(forget_earlier_upstreams(store, saved));
     STARLING_TRY(write_enrolment(data_dir, enrolment));
   }
   STARLING_TRY(forget_ending_id(store, data_dir));

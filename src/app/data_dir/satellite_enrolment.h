@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -13,7 +14,7 @@
 #include "core/result.h"
 #include "core/time.h"
 #include "identity/node_key.h"
-#include "ports/store.h"
+#include "store/salvage.h"
 #include "wire/satellite_codec.h"
 
 namespace starling::app {
@@ -25,11 +26,12 @@ struct SatelliteEnrolment {
   // The secret, and the newest grant. A copy of a satellite keeps the grant until it has enrolled.
   std::optional<wire::SatelliteAnswer> answer{};
   std::uint64_t invitation = 0;  // The id of the one that it has used.
+  std::uint64_t configured = 0;  // The id of the one in `[peers] join` at that time; 0: none.
   std::string host_name{};       // The setting `name` at that time.
   // An address that has worked, although the grant does not list it. It is tried last, so that a
   // mistake in a scope's addresses can be corrected at the office.
   std::string spare_address{};
-  bool is_new = false;  // The store may still have the state of an earlier enrolment.
+  bool is_new = false;  // The store may still be a member's, or that of an earlier enrolment.
 };
 
 // Empty if there is no file.
@@ -39,9 +41,16 @@ core::Result<void> write_enrolment(const std::string& data_dir,
 // For a member whose disk was copied: the copies must not share the key of a failed enrolment.
 void discard_enrolment(const std::string& data_dir);
 
-// Runs before the node exists. Returns whether this host is a satellite, or its settings make it
+// Runs before the node exists, and replaces the store of a host that has just enrolled for the
+// first time. A member that has left keeps the records of its scope, and nothing else. After a
+// crash, call it again.
+core::Result<void> convert_store(std::unique_ptr<store::RocksStore>& store,
+                                 const store::RocksOptions& options, core::WallTime wall,
+                                 const store::Progress& progress);
+
+// Runs after convert_store(). Returns whether this host is a satellite, or its settings make it
 // one. If so, it prepares the store and runs the host check. Fails if a satellite's invitation is
-// configured on a host that has keys or other members.
+// configured on a host that has keys or other members, and has not left.
 core::Result<bool> prepare_satellite(ports::Store& store, const config::Settings& settings,
                                      core::WallTime wall,
                                      const std::function<void(const core::Notice&)>& notice);

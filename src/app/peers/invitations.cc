@@ -8,7 +8,6 @@
 
 #include "app/runtime/submit_job.h"
 #include "identity/voucher.h"
-#include "merkle/hash.h"
 #include "reports/findings.h"
 #include "reports/membership_json.h"
 
@@ -84,7 +83,7 @@ void Invitations::make(std::uint16_t uses, std::chrono::seconds valid_for,
   }
   addresses.resize(std::min(addresses.size(), addresses_max));
   identity::Invitation invitation{
-      merkle::DigestKey{ours_.secret}.cluster_id(), ours_.key.hash(), {}, std::move(addresses)};
+      digest_key_of(ours_.secret).cluster_id(), ours_.key.hash(), {}, std::move(addresses)};
   auto step = [invitation, uses, valid_for, now = now_(),
                is_listed = is_listed_in(roster_)](Passes& passes) mutable -> Outcome {
     passes.remove_expired(now, is_listed);

@@ -1,7 +1,5 @@
 #include "app/peers/join_service.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
 #include <chrono>
 #include <numeric>
@@ -9,6 +7,7 @@
 
 #include "app/data_dir/identity.h"
 #include "core/assert.h"
+#include "identity/satellite_invitation.h"
 #include "store/discard.h"
 
 namespace starling::app {
@@ -21,6 +20,11 @@ using namespace std::chrono_literals;
 constexpr core::Duration inviter_wait = 45s;
 // The same for `[peers] join`, which is retried for ever, with a warning after each attempt.
 constexpr core::Duration inviter_wait_at_start = 2s;
+
+// Including the system's documents.
+std::uint64_t count_keys(const node::Status& status) {
+  return std::reduce(status.keys.begin(), status.keys.begin() + core::documents + 1);
+}
 
 node::ReplyTo on_refusal(std::function<void(const std::string& why)> on_refused) {
   const auto answer = [on_refused = std::move(on_refused)](const node::LocalReply& reply) {
@@ -157,7 +161,7 @@ core::Result<void> JoinService::check_data() const {
   const auto status = parts_.node.status(parts_.loop.now());
   if (request_.options.keeps_data) return {};
   // Dead keys are discarded. A key that is being swept may turn out to be live.
-  const auto keys = std::reduce(status.keys.begin(), status.keys.begin() + core::documents + 1);
+  const auto keys = count_keys(status);
   if (keys == 0 && status.is_index_loaded && status.pending_sweeps == 0) return {};
   if (keys == 0)
     return core::fail(core::Errc::refused, "this node is still counting its keys; try again");
@@ -175,22 +179,28 @@ core::Result<void> JoinService::check_data() const {
           "cluster, run starling join --keep-data INVITATION");
 }
 
-core::Result<void> JoinService::check_lone_and_empty() const {
+core::Result<void> JoinService::check_may_become_satellite() const {
   const auto refuse = [](const std::string& why) {
-    return core::fail(core::Errc::refused, "only an empty host can become a satellite, but " + why);
+    return core::fail(core::Errc::refused, "this node cannot become a satellite, because " + why);
   };
-  const auto status = parts_.node.status(parts_.loop.now());
-  const auto keys = std::reduce(status.keys.begin(), status.keys.begin() + core::documents + 1);
-  if (parts_.node.roster().size() > 1 && !parts_.node.has_left() && !status.forgotten_by) {
+  auto& node = parts_.node;
+  if (state_ != State::idle) return refuse("it is joining a cluster");
+  if (parts_.peers.has_token()) {
     return refuse(
-        "this node is a member of a cluster. Run starling cluster leave, stop it, empty "
-        "its data directory, and join again");
+        "it has a join token, with which a thief could make it a member. Remove token, token_file, "
+        "seeds and founders from its settings, and restart it");
   }
-  if (keys > 0 || parts_.node.has_left() || parts_.node.roster().size() > 1) {
-    return refuse(fmt::format("this node {}. Stop it, empty its data directory, and join again",
-                              keys > 0 ? "holds data" : "has been a member of a cluster"));
+  if (node.leave_state() == node::LeaveState::removed) return {};
+  // Otherwise its id would stay on the roster, and delay all purges.
+  if (node.has_left())
+    return refuse("no member has confirmed its removal yet. Run starling cluster leave again");
+  if (node.roster().size() > 1) {
+    return refuse(
+        "it is a member of a cluster, and has not handed over its writes. Run starling cluster "
+        "leave first");
   }
-  if (state_ != State::idle) return refuse("this node is joining a cluster");
+  if (count_keys(node.status(parts_.loop.now())) > 0)
+    return refuse("it holds data. Stop it, empty its data directory, and join again");
   return check_data();
 }
 
@@ -272,7 +282,7 @@ void JoinService::on_entered(node::LocalReply reply) {
 core::Result<std::optional<ConfiguredInvitation>> unused_invitation(
     const std::string& setting, ports::Store& store, core::ClusterId cluster_of_data,
     core::WallTime wall, const std::function<void(const core::Notice&)>& notice) {
-  if (setting.empty()) return std::nullopt;
+  if (setting.empty() || identity::SatelliteInvitation::is_one(setting)) return std::nullopt;
   const auto invitation = STARLING_TRY(identity::parse_invitation(setting));
   auto stored = STARLING_TRY(read_identity(store));
   const auto hash = identity::sha256(setting);

@@ -26,8 +26,8 @@ struct ConfiguredInvitation {
   core::Hlc empty_at;  // The time at which the store had no live keys.
 };
 
-// Blocks, and runs before the node exists. Returns nothing if `setting` is empty, has been used, or
-// leads to the store's own cluster. Fails if the store holds data.
+// Blocks, and runs before the node exists. Returns nothing if `setting` is empty, has been used, is
+// for a satellite, or leads to the store's own cluster. Fails if the store holds data.
 core::Result<std::optional<ConfiguredInvitation>> unused_invitation(
     const std::string& setting, ports::Store& store, core::ClusterId cluster_of_data,
     core::WallTime wall, const std::function<void(const core::Notice&)>& notice);
@@ -78,8 +78,8 @@ class JoinService {
   void join_configured(const ConfiguredInvitation& configured,
                        const std::function<void(const core::Error&)>& on_failed);
 
-  // Fails with advice unless this node may become a satellite.
-  core::Result<void> check_lone_and_empty() const;
+  // Fails with advice unless this node is alone and empty, or has left its cluster.
+  core::Result<void> check_may_become_satellite() const;
 
   State state() const { return state_; }
   membership::Holdings holdings() const;

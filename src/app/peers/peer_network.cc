@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "merkle/hash.h"
-
 namespace starling::app {
 namespace {
 
@@ -45,7 +43,7 @@ core::Result<void> PeerNetwork::open(Driver& driver, const wire::Hello& self, Li
       transport::SatelliteAcceptorOptions{
           .name = self.name,
           .process = self.run,
-          .digest_key = core::Bytes{merkle::DigestKey{security.secret}.stored()},
+          .digest_key = core::Bytes{digest_key_of(security.secret).stored()},
           .digest_version = self.digest_version,
           .links_max = limits.satellite_links_max,
           .compression = {parts_.settings.compression, parts_.settings.uncompressed_databases}},

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "app/runtime/submit_job.h"
-#include "merkle/hash.h"
 
 namespace starling::app {
 namespace {
@@ -82,7 +81,7 @@ SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::str
 SecurePeers::~SecurePeers() = default;
 
 core::ClusterId SecurePeers::cluster() const {
-  return merkle::DigestKey{credentials_.secret}.cluster_id();
+  return digest_key_of(credentials_.secret).cluster_id();
 }
 
 core::Result<void> SecurePeers::begin_new_cluster() {

@@ -22,6 +22,8 @@ using ConnectionKind = satellite::ConnectionFailure::Kind;
 constexpr core::Duration enrolment_timeout = 5s;
 // After `[peers] join` has failed locally, as on a full disk.
 constexpr core::Duration enrolment_pause = 10s;
+// While `[peers] join` waits for the end of a leave, and before it tries another key.
+constexpr core::Duration short_enrolment_pause = 1s;
 
 // "Shop_17.example" becomes "shop-17-example".
 std::string satellite_name_for(std::string name) {
@@ -50,11 +52,10 @@ std::string_view advice_for_enrolment(const satellite::ConnectionFailure& failur
     return "check that address, or set [peers] upstream to one that this host can reach";
   if (failure.kind == ConnectionKind::outdated) return "upgrade that member";
   if (failure.refusal == other_version) return "run the same release on both hosts";
-  if (failure.refusal == name_taken || failure.refusal == removed || failure.refusal == bad_name)
+  if (failure.refusal == name_taken || failure.refusal == bad_name)
     return "rename this host, or run on a member: starling satellites invite SCOPE --name NAME";
   if (failure.refusal == too_many) return "run on a member: starling satellites remove NAME";
-  if (failure.kind == ConnectionKind::refused && satellite::is_temporary(failure.refusal))
-    return "try again";
+  if (failure.refusal == removed || satellite::is_temporary(failure.refusal)) return "try again";
   return "run on a member: starling satellites invite SCOPE";
 }
 
@@ -79,8 +80,12 @@ void UpstreamService::connect(Outlets& outlets) {
 }
 
 void UpstreamService::start() {
-  apply_conflict_rules();
-  if (!enrolment_.key) return enrol_configured();
+  if (parts_.node.mirror() != nullptr) apply_conflict_rules();
+  if (enrolment_.key) connect_enrolled();
+  enrol_configured();
+}
+
+void UpstreamService::connect_enrolled() {
   const auto& granted = *enrolment_.answer;
   auto caller = call(*enrolment_.key,
                      {.credential = transport::SatelliteSecrets{granted.secret, granted.digest_key},
@@ -210,17 +215,10 @@ void UpstreamService::log(const satellite::ConnectionFailure& failure) {
 
 void UpstreamService::join(const node::OnReply& answer,
                            const identity::SatelliteInvitation& invitation) {
-  const auto present = status();
   if (enrolment_.key && enrolment_.invitation == invitation.id() &&
-      !is_refused_for_good(present.failure)) {
+      !is_refused_for_good(status().failure)) {
     return answer(node::AdminResult{true, "this node is a satellite of that cluster already",
                                     node::AdminResult::Code::already_member});
-  }
-  if (present.state == satellite::ConnectionStatus::State::linked) {
-    return answer(node::AdminResult{
-        false, fmt::format("this node is already connected as the satellite {0}. To change its "
-                           "scope, run on a member: starling satellites move {0} SCOPE",
-                           present.name)});
   }
   if (attempt_ && (attempt_->answer || attempt_->is_ending))
     return answer(node::AdminResult{false, "this node is already joining; try again"});
@@ -231,23 +229,42 @@ void UpstreamService::join(const node::OnReply& answer,
 
 core::Result<void> UpstreamService::check_may_enrol() const {
   if (parts_.node.mirror() != nullptr) return {};
-  return parts_.check_lone_and_empty();
+  return parts_.check_may_become_satellite();
+}
+
+std::optional<identity::SatelliteInvitation> UpstreamService::configured_invitation() const {
+  auto invitation = identity::SatelliteInvitation::parse(parts_.settings.peers.join);
+  if (!invitation) return std::nullopt;
+  return *std::move(invitation);
 }
 
 void UpstreamService::enrol_configured() {
   attempt_.reset();
-  const auto invitation = identity::SatelliteInvitation::parse(parts_.settings.peers.join);
-  if (invitation && parts_.node.mirror() != nullptr && !enrolment_.key) enrol(*invitation, {});
+  const auto invitation = configured_invitation();
+  if (!invitation) return;
+  // A satellite must not go back to the invitation that `starling join` has replaced.
+  const auto id = invitation->id();
+  if (enrolment_.key && (id == enrolment_.invitation || id == enrolment_.configured)) return;
+  if (parts_.node.leave_state() == node::LeaveState::awaiting_removal)
+    return enrol_again_.arm(parts_.loop.now().instant + short_enrolment_pause);
+  if (auto fine = check_may_enrol(); !fine)
+    return parts_.notice({core::Severity::alarm, "upstream", fine.error().detail});
+  enrol(*invitation, {});
 }
 
 void UpstreamService::enrol(const identity::SatelliteInvitation& invitation, node::OnReply answer) {
   enrol_again_.disarm();
-  attempt_ = std::make_shared<Attempt>(invitation, std::move(answer), parts_.loop.now().instant);
   if (!enrolment_.next_key) {
-    auto key = identity::NodeKey::make();
-    if (!key) return give_up(key.error().detail);
-    enrolment_.next_key = *std::move(key);
+    auto made = identity::NodeKey::make();
+    STARLING_ASSERT(made.has_value());  // The same has worked for the node's own key.
+    enrolment_.next_key = *std::move(made);
   }
+  // Operators replace a revoked invitation in the settings of a whole fleet. The hosts that are
+  // still admitted must keep their names.
+  const bool keeps_key = !answer && enrolment_.key && !is_key_removed_;
+  const auto& key = keeps_key ? *enrolment_.key : *enrolment_.next_key;
+  attempt_ =
+      std::make_shared<Attempt>(invitation, key, std::move(answer), parts_.loop.now().instant);
   if (!enrolment_.key) enrolment_.host_name = parts_.settings.name;
   save(enrolment_, [this, attempt = std::weak_ptr{attempt_}](const core::Result<void>& written) {
     if (attempt.expired()) return;
@@ -262,7 +279,7 @@ core::Result<void> UpstreamService::show_invitation() {
   auto hello = parts_.hello;
   hello.wanted_name = satellite_name_for(parts_.settings.name);
   attempt_->caller =
-      STARLING_TRY(call(*enrolment_.next_key,
+      STARLING_TRY(call(attempt_->key,
                         {.credential = invitation,
                          .addresses = configured.empty() ? invitation.addresses() : configured,
                          .hello = std::move(hello)},
@@ -274,13 +291,20 @@ core::Result<void> UpstreamService::show_invitation() {
 
 void UpstreamService::on_enrolment_failed(const satellite::ConnectionFailure& failure) {
   auto& attempt = *attempt_;
+  if (failure.refusal == satellite::Refusal::removed) {
+    // The members know this key: from the last enrolment, or from one whose answer was lost.
+    is_key_removed_ = true;
+    if (attempt.key.hash() == enrolment_.next_key->hash()) enrolment_.next_key.reset();
+    if (!attempt.answer) {
+      attempt.caller.link->stop();
+      return enrol_again_.arm(parts_.loop.now().instant + short_enrolment_pause);
+    }
+  }
   if (!attempt.answer) return log(failure);
   const auto status = attempt.caller.link->status();
   const bool has_tried_all = ++attempt.failures >= status.addresses.size();
   const bool is_late = parts_.loop.now().instant >= attempt.began_at + enrolment_timeout;
   if (!is_refused_for_good(failure) && !(has_tried_all && is_late)) return;
-  // The answer to an earlier attempt was lost, and an operator has removed that key since.
-  if (failure.refusal == satellite::Refusal::removed) enrolment_.next_key.reset();
   const auto& reported = is_refused_for_good(failure) ? failure : status.failure;
   give_up(fmt::format("{}; {}", sentence_of(reported), advice_for_enrolment(reported)));
 }
@@ -289,10 +313,17 @@ void UpstreamService::on_enrolled(const wire::SatelliteAnswer& granted,
                                   const std::string& address) {
   // An application may have stored its defaults meanwhile.
   if (auto fine = check_may_enrol(); !fine) return give_up(fine.error().detail);
+  if (parts_.node.has_left() && granted.digest_key != parts_.digest_key) {
+    return give_up(
+        "that invitation is not from the cluster that this node has left. To use it, stop this "
+        "node, empty its data directory, and join again");
+  }
   attempt_->is_ending = true;
-  SatelliteEnrolment next{.key = enrolment_.next_key,
+  const auto configured = configured_invitation();
+  SatelliteEnrolment next{.key = attempt_->key,
                           .answer = granted,
                           .invitation = attempt_->invitation.id(),
+                          .configured = configured ? configured->id() : 0,
                           .host_name = parts_.settings.name,
                           .is_new = true};
   note_address(next, address);

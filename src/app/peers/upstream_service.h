@@ -4,7 +4,8 @@
 //   `starling join`, `[peers] join` ──▶ enrolling ──secret stored──▶ the process restarts
 //   enrolled at the start ──▶ connecting ◀──▶ linked ──another digest key──▶ the process restarts
 //
-// A failed enrolment changes nothing: a lone node stays one, and a satellite keeps its old key.
+// An invitation that the host has not used yet enrols it again, even while it is linked. A failed
+// enrolment changes nothing: a node keeps its store, and a satellite its key and its link.
 
 #include <functional>
 #include <map>
@@ -29,8 +30,8 @@ class UpstreamService {
     const node::Node& node;
     std::function<void(node::Event)> deliver;
     wire::SatelliteHello hello;  // Without a name or proof.
-    // Fails unless this node is empty, and no other member or join has a claim on it.
-    std::function<core::Result<void>()> check_lone_and_empty;
+    core::Bytes digest_key;      // Of the node's own cluster.
+    std::function<core::Result<void>()> check_may_become_satellite;
     std::function<void(const core::Notice&)> notice;
     std::function<void(const std::string& reason)> restart;
   };
@@ -39,7 +40,7 @@ class UpstreamService {
 
   // On a satellite: sets the outlets for its link.
   void connect(Outlets& outlets);
-  // On a satellite: applies the stored conflict rules, and begins to connect or to enrol.
+  // Connects a satellite, and begins to enrol with a new invitation in `[peers] join`.
   void start();
   // `starling join`. Answers with an AdminResult; succeeds without a change if it is repeated.
   void join(const node::OnReply& answer, const identity::SatelliteInvitation& invitation);
@@ -56,6 +57,7 @@ class UpstreamService {
   };
   struct Attempt {
     identity::SatelliteInvitation invitation;
+    identity::NodeKey key;
     node::OnReply answer{};  // Empty for `[peers] join`, which is tried for ever.
     core::Instant began_at{};
     std::size_t failures = 0;
@@ -68,10 +70,12 @@ class UpstreamService {
                             transport::UpstreamLink::Callbacks callbacks);
   std::vector<std::string> addresses() const;
   void on_granted(const wire::SatelliteAnswer& granted, const std::string& address);
+  void connect_enrolled();
   void apply_conflict_rules();
   void log(const satellite::ConnectionFailure& failure);
 
   core::Result<void> check_may_enrol() const;
+  std::optional<identity::SatelliteInvitation> configured_invitation() const;
   void enrol_configured();
   void enrol(const identity::SatelliteInvitation& invitation, node::OnReply answer);
   core::Result<void> show_invitation();
@@ -87,6 +91,7 @@ class UpstreamService {
   std::shared_ptr<Attempt> attempt_;
   std::map<std::string, satellite::ConnectionFailure> logged_;  // By address.
   bool was_linked_ = false;                                     // Since the last failure.
+  bool is_key_removed_ = false;  // So an attempt to enrol with it has shown.
   net::Timer enrol_again_{parts_.loop, [this] { enrol_configured(); }};
 };
 

@@ -53,6 +53,18 @@ TEST_CASE("a new store gets a key, an id that belongs to it, and a secret, and k
             .detail.contains("accessible to all users"));
 }
 
+TEST_CASE("a new cluster derives its digest key with HKDF, and one from release 0.4 as before") {
+  const std::string old(32, 's');
+  CHECK(digest_key_of(old).stored() == merkle::DigestKey{old}.stored());
+
+  Home home;
+  const auto secret = home.recall().secret;
+  CHECK(digest_key_of(secret).stored() != merkle::DigestKey{secret}.stored());
+  // From `openssl kdf -kdfopt mode:EXPAND_ONLY`. Another result would split existing clusters.
+  const auto known = digest_key_of("HKDF-v1:" + std::string(24, 's'));
+  CHECK(core::little_endian_at(known.stored(), merkle::DigestKey::bytes - 8) == 0xF561632433C32EA6);
+}
+
 TEST_CASE("a missing secret is not replaced, and a damaged next key is") {
   Home home;
   const auto key = home.recall().key.hash();

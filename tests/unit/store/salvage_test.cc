@@ -8,6 +8,7 @@
 #include <set>
 #include <thread>
 
+#include "store/keep_only.h"
 #include "store/takeover.h"
 #include "support/fault_disk.h"
 #include "support/records.h"
@@ -81,6 +82,7 @@ class Damaged {
     file.put(byte);
   }
   const std::string& path() const { return options_.path; }
+  const RocksOptions& options() const { return options_; }
   void use(rocksdb::Env* env) { options_.env = env; }
 
  private:
@@ -158,9 +160,35 @@ TEST_CASE("a repair without enough space names the disk, and succeeds later") {
   const auto opened = damaged.try_open();
   REQUIRE_FALSE(opened.has_value());
   CHECK(opened.error().detail.contains("there is no space to repair it"));
-  CHECK_FALSE(opened.error().detail.contains("Move the directory aside"));
+  CHECK(opened.error().code == core::Errc::unavailable);
   files->orders.set({});
   CHECK(damaged.open().salvage->records == records);
+}
+
+TEST_CASE("keeping a part of a store changes nothing on a full disk, and succeeds later") {
+  Damaged whole;
+  const auto files = std::make_shared<testing::FaultFileSystem>(rocksdb::FileSystem::Default());
+  const auto env = rocksdb::NewCompositeEnv(files);
+  whole.use(env.get());
+  files->orders.set([](testing::DiskOrders::Act act, const std::string& name) {
+    const bool is_meant = act == testing::DiskOrders::Act::append && name.contains("/mended/") &&
+                          name.ends_with(".log");
+    return is_meant ? rocksdb::IOStatus::NoSpace("no room") : rocksdb::IOStatus::OK();
+  });
+  const StorePart part{.keys = {core::range_of_prefix("key 001")}};
+  auto store = whole.open().store;
+  const auto refused = keep_only(store, whole.options(), part, [](std::uint64_t) {});
+  REQUIRE_FALSE(refused.has_value());
+  CHECK(refused.error().detail.contains("there is no space"));
+
+  files->orders.set({});
+  store.reset();
+  store = whole.open().store;
+  CHECK(count_right(*store) == records);
+  REQUIRE(keep_only(store, whole.options(), part, [](std::uint64_t) {}).has_value());
+  CHECK(count_right(*store) == 1000);
+  CHECK(store->count_rescued().value().total() == 0);
+  CHECK_FALSE(store->read_meta(ports::Meta::identity).value().has_value());
 }
 
 TEST_CASE("a flipped bit in a table loses only the records around it") {

@@ -211,8 +211,9 @@ Outcome<Exit> run(const Invite& command, Context context) {
 
 // Shows the progress of a satellite's first download until it ends.
 Outcome<api::Status> await_first_download(Context context) {
+  // A former member first copies the keys of its scope into a new store.
   auto status = STARLING_TRY(await_status(
-      context.access, member_timeout, "this node did not become a satellite within 30 s",
+      context.access, stalled_after, "this node did not become a satellite within 3 minutes",
       [](const api::Status& now) { return now.satellite.has_value(); }));
   const auto has_ended = [&](const api::Status& now) {
     if (now.satellite) status = now;
@@ -391,8 +392,9 @@ this host instead.
 An empty node replies LOADING to clients until it has the cluster's data. The command waits for
 this first sync and shows its progress. If you interrupt the command, the sync continues.
 
-An invitation from starling satellites invite makes an empty host a satellite. A satellite that
-is refused can join with a new invitation, and keeps the data that its new scope allows.
+An invitation from starling satellites invite makes an empty host a satellite. After starling
+cluster leave, it does so for a former member, which keeps the keys of its scope and erases all
+other data. A satellite can join with a new invitation, and keeps what its new scope allows.
 
 If the package is installed but not yet configured, run this as root. It then also creates the
 configuration and starts the service.

@@ -1,0 +1,135 @@
+"""Turns members into satellites, as deploy/manual/operations/satellites.md describes it."""
+import contextlib
+import os
+import pathlib
+import re
+import sys
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
+from checks import Checks, contains, equal  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from contents import contents  # noqa: E402
+from procedures import follow  # noqa: E402
+
+PRICES, PRICE_BYTES = 2000, 1000
+checks = Checks()
+
+
+def write_data():
+    """Returns what no satellite may keep, by name. Random bytes stay searchable in compressed files."""
+    foreign = {name: os.urandom(size) for name, size in
+               (("value", 500), ("large value", 8000), ("deleted value", 500), ("old price", 500), ("session", 500), ("field", 500))}
+    with office.connect() as connection:
+        for first in range(0, PRICES, 100):
+            connection.command("MSET", *(word for n in range(first, first + 100) for word in (f"price:{n}", os.urandom(PRICE_BYTES))))
+        for command in (("SET", "wages:1", foreign["value"]), ("SET", "wages:2", foreign["large value"]),
+                        ("SET", "wages:3", foreign["deleted value"]), ("SET", "price:1", foreign["old price"]),
+                        ("HSET", "wages:4", "f", foreign["field"]), ("SET", "price:large", os.urandom(8000)),
+                        ("HSET", "price:hash", "f", 1, "g", 2), ("ZADD", "price:zset", 2, "a", 1, "b"), ("RPUSH", "price:list", "x", "y"),
+                        ("XADD", "price:stream", "*", "n", 1), ("SET", "price:expiring", "v", "EX", 100_000),
+                        ("SELECT", 1), ("SET", "session", foreign["session"])):
+            connection.command(*command)
+    cluster.wait_equal(members)
+    for command in ("DEL", "wages:3", "price:2"), ("SET", "price:1", "new"), ("INCR", "price:counter"), ("HDEL", "price:hash", "g"):
+        shop.redis(*command)
+    cluster.wait_equal(members)
+    return foreign
+
+
+def secrets_of(node):
+    # A member stores a token's id and answer key in its roster, but not the token itself.
+    token_id = re.search(r"\b[0-9a-f]{16}\b", office.cli("cluster", "token", "list", check=True).stdout)[0]
+    return {"cluster secret": (node.data_dir / "cluster.secret").read_bytes(), "key": (node.data_dir / "node.key").read_bytes(),
+            "token": bytes.fromhex(token_id)[::-1], "document": b"satellites/"}
+
+
+def found_on(node, wanted):
+    files = []
+    for path in node.data_dir.rglob("*"):
+        with contextlib.suppress(FileNotFoundError, IsADirectoryError):
+            files.append(path.read_bytes())
+    return {name for name, content in wanted.items() if any(content in file for file in files)}
+
+
+def refusal_of(node, invitation):
+    done = node.cli("join", invitation)
+    equal(done.returncode, 2, f"the exit code after {done.stdout}{done.stderr}")
+    return done.stderr
+
+
+def check_converted(node, erased):
+    equal(node.wait_satellite()["records_stored"], 0)
+    equal(contents(node.redis_port, 0), {key: held for key, held in contents(office.redis_port, 0).items() if key.startswith(b"price:")})
+    equal(contents(node.redis_port, 1), {})
+    equal(found_on(node, erased), set())
+    node.cli("node", "verify", check=True)
+
+
+with Cluster(count=3) as cluster:
+    office, shop, till = cluster.nodes
+    members = [node.name for node in cluster.nodes]
+    stranger = cluster.add("stranger").start()
+    checks.nodes = cluster.nodes
+    token = office.cli("cluster", "token", "create", check=True).stdout.split()[0]
+    office.cli("redis", "STARLING", "TOKEN", "ADD", token, check=True)
+    office.set_scope("shops", ["price:"])
+    foreign = write_data()
+    erased = {node.name: foreign | secrets_of(node) for node in (shop, till)}
+
+    with checks.case("a member is refused until it has handed over its writes"):
+        equal(found_on(shop, erased[shop.name]), set(erased[shop.name]))
+        contains(refusal_of(shop, office.satellite_invitation("shops")), "starling cluster leave")
+
+    with checks.case("a host that has a join token is refused"):
+        shop.stop()
+        shop.start(peers__token=token).wait_ready()
+        contains(refusal_of(shop, office.satellite_invitation("shops")), "has a join token")
+        shop.stop()
+        shop.write_config()
+        shop.start().wait_ready()
+
+    with checks.case("after the leave, a revoked invitation and one from another cluster erase nothing"):
+        shop.redis("SET", "orders:last", "4711")
+        shop.cli("cluster", "leave", "--yes", check=True)
+        revoked = office.satellite_invitation("shops")
+        office.cli("satellites", "invite", "--revoke", revoked, check=True)
+        contains(refusal_of(shop, revoked), "revoked")
+        stranger.wait_ready().set_scope("shops", ["price:"])
+        contains(refusal_of(shop, stranger.satellite_invitation("shops")), "not from the cluster that this node has left")
+        stranger.stop()
+        equal(shop.redis("GET", "wages:1"), foreign["value"])
+
+    with checks.case("the member becomes a satellite, downloads nothing again, and has nothing else in its files"):
+        cluster.wait_equal([office.name, till.name])
+        entries = shop.redis("XRANGE", "price:stream", "-", "+")
+        follow({"office": office, "shop": shop}, "satellites.md", "Turn a member into a satellite")
+        check_converted(shop, erased[shop.name])
+        received = shop.metrics()['starling_peer_bytes_total{direction="in"}']
+        print(f"{received:,.0f} bytes received for a scope of {PRICES * PRICE_BYTES:,} bytes")
+        assert 0 < received < PRICES * PRICE_BYTES / 20, received
+        equal(shop.redis("XRANGE", "price:stream", "-", "+"), entries)
+        equal((office.redis("GET", "orders:last"), office.status()["roster_members"]), (b"4711", 2))
+
+    with checks.case("it then follows changes of the keys that it has kept"):
+        for command in ("INCR", "price:counter"), ("DEL", "price:3"), ("XADD", "price:stream", "*", "n", 2), ("ZADD", "price:zset", 0, "a"):
+            office.redis(*command)
+        office.cli("satellites", "wait", "shops", check=True)
+        equal([shop.redis(*command) for command in (("GET", "price:counter"), ("GET", "price:3"), ("XLEN", "price:stream"),
+                                                    ("ZRANGE", "price:zset", 0, -1))], [b"2", None, 2, [b"a", b"b"]])
+
+    with checks.case("a member that has left converts by its setting, despite crashes, and then serves without an upstream"):
+        cluster.wait_equal([office.name, till.name])
+        till.cli("cluster", "leave", "--yes", check=True)
+        till.stop()
+        till.write_config(peers__join=office.satellite_invitation("shops"))
+        for sign in "mended", "mended/WHOLE", "moving":
+            logged = till.log().count("ready to serve")
+            till.start()
+            wait_until(lambda: (till.data_dir / sign).exists() or till.log().count("ready to serve") > logged, 60, sign, 0.001)
+            till.kill()
+            print(f"killed with {sorted(path.name for path in till.data_dir.iterdir() if path.is_dir())}")
+        office.set_paused(True)
+        equal(till.start().wait_ready().redis("GET", "price:1"), b"new")
+        office.set_paused(False)
+        check_converted(till, erased[till.name])
+checks.end()
