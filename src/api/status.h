@@ -90,6 +90,8 @@ struct SatelliteStatus {
                   loading, local_databases, upstream, upstream_address, data_age_ms, records_stored)
 
   bool is_in_sync() const { return state == MirrorState::in_sync; }
+  // For readers who may not see the names of keys.
+  void hide_prefixes() { read = loading = {}; }
 };
 
 // The fields of a status that are not metrics.

@@ -82,12 +82,15 @@ bool is_well_formed(const Body& body) {
          std::ranges::adjacent_find(match->ranges, overlap) == match->ranges.end();
 }
 
-void answer(Host& host, Body question, Purpose purpose, std::move_only_function<void(Body)> done) {
+void answer(Host& host, Body question, Purpose purpose,
+            std::move_only_function<void(Body, std::size_t)> done) {
   if (const auto* divide = std::get_if<Divide>(&question)) {
-    return done(divide_pieces(host.index(), *divide));
+    return done(divide_pieces(host.index(), *divide), 0);
   }
   if (auto* look = std::get_if<Look>(&question)) {
-    return host.look_up(std::move(*look), std::move(done));
+    return host.look_up(std::move(*look), [reply = std::move(done)](Looked looked) mutable {
+      reply(std::move(looked), 0);
+    });
   }
   auto& match = std::get<Match>(question);
   match.bytes_max = std::min<std::uint32_t>(match.bytes_max, limits::answer_bytes_max);
@@ -99,7 +102,8 @@ void answer(Host& host, Body question, Purpose purpose, std::move_only_function<
       .purpose = purpose};
   read_chunk(host, match.ranges, options,
              [&host, match, reply = std::move(done)](Chunk chunk) mutable {
-               reply(match_chunk(host.index().digest_key(), match, std::move(chunk)));
+               const auto listed_bytes = chunk.read_bytes;
+               reply(match_chunk(host.index().digest_key(), match, std::move(chunk)), listed_bytes);
              });
 }
 

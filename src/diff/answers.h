@@ -14,6 +14,8 @@ namespace starling::diff {
 bool is_well_formed(const Body& body);
 
 // Requires a well-formed Divide, Match or Look, and a ready `host`. `done` may run immediately.
-void answer(Host& host, Body question, Purpose purpose, std::move_only_function<void(Body)> done);
+// It also receives the bytes that a Match has listed, which can far exceed those of the answer.
+void answer(Host& host, Body question, Purpose purpose,
+            std::move_only_function<void(Body, std::size_t listed_bytes)> done);
 
 }

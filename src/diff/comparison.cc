@@ -15,15 +15,22 @@ constexpr std::uint64_t short_list_max = 100;
 
 }
 
-Comparison::Comparison(Host& host, core::NodeId peer, Query query, std::uint64_t salt, Ask ask)
+Comparison::Comparison(Host& host, core::NodeId peer, Query query, std::uint64_t salt, Ask ask,
+                       const std::optional<std::vector<core::Range>>& mirrored)
     : query_{std::move(query)},
+      ranges_{ranges_of(query_, mirrored.value_or(std::vector{core::all_keys()}))},
       began_{host.hlc()},
-      conversation_{host, peer, std::move(ask), salt, query_.has_values && query_.entries_max > 0},
+      conversation_{.host = host,
+                    .peer = peer,
+                    .send = std::move(ask),
+                    .salt = salt,
+                    .has_values = query_.has_values && query_.entries_max > 0,
+                    .is_with_upstream = mirrored.has_value()},
       lanes_{make_lane({}), make_lane(core::siblings_of({}).begin),
              make_lane(core::elements_of({}).begin)} {}
 
 Comparison::Lane Comparison::make_lane(const core::Bytes& prefix) {
-  auto scope = ranges_of(query_);
+  auto scope = ranges_;
   for (auto& range : scope) range = {prefix + range.begin, prefix + range.end};
   return {{conversation_, std::move(scope)}, prefix};
 }
@@ -77,15 +84,18 @@ bool Comparison::begin_key() {
   }
   const auto& host = conversation_.host;
   const auto horizon = std::max(host.state().horizon, conversation_.theirs.horizon);
-  judge_.emplace(core::Bytes{key},
-                 JudgeOptions{.now_ms = host.now_ms(),
-                              .horizon = horizon,
-                              .purged = std::max(horizon, host.aged_up_to(key)),
-                              .began = began_,
-                              .terms = {.horizon = host.state().horizon,
-                                        .are_we_current = host.state().is_current,
-                                        .is_peer_current = conversation_.theirs.is_current},
-                              .has_values = conversation_.has_values});
+  stability::RepairTerms terms{.horizon = host.state().horizon,
+                               .are_we_current = host.state().is_current,
+                               .is_peer_current = conversation_.theirs.is_current};
+  // A satellite gives up what the members have purged, like a member that is behind.
+  if (conversation_.is_with_upstream)
+    terms = {.horizon = horizon, .are_we_current = false, .is_peer_current = true};
+  judge_.emplace(core::Bytes{key}, JudgeOptions{.now_ms = host.now_ms(),
+                                                .horizon = horizon,
+                                                .purged = std::max(horizon, host.aged_up_to(key)),
+                                                .began = began_,
+                                                .terms = terms,
+                                                .has_values = conversation_.has_values});
   lane_ = 0;
   unread_ = {judge_->key(), judge_->key() + '\0'};
   return true;

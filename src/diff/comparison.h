@@ -21,8 +21,10 @@ namespace starling::diff {
 
 class Comparison {
  public:
-  // `host` outlives the comparison. `query` is within the limits.
-  Comparison(Host& host, core::NodeId peer, Query query, std::uint64_t salt, Ask ask);
+  // `host` outlives the comparison. `query` is within the limits. A satellite that compares itself
+  // with its upstream passes the ranges of its prefixes as `mirrored`, in key order.
+  Comparison(Host& host, core::NodeId peer, Query query, std::uint64_t salt, Ask ask,
+             const std::optional<std::vector<core::Range>>& mirrored = std::nullopt);
 
   // Makes as much progress as possible. Must be called in every turn in which `host` is ready.
   void advance();
@@ -54,6 +56,7 @@ class Comparison {
   void show(Entry entry);
 
   Query query_;
+  std::vector<core::Range> ranges_;  // Of the base records.
   core::Hlc began_;
   Conversation conversation_;
   std::array<Lane, 3> lanes_;

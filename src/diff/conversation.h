@@ -35,6 +35,9 @@ struct Conversation {
   Ask send;
   std::uint64_t salt;
   bool has_values;  // Cleared once no more entries will be shown.
+  // B is this satellite's upstream. It allows only ranges within the scope, and answers as for a
+  // download, whatever A's purpose is.
+  bool is_with_upstream = false;
   Purpose purpose = Purpose::diff;
 
   NodeState theirs{};      // As of the last answer.

@@ -19,7 +19,7 @@ constexpr std::size_t first_cells = 12;
 
 DeltaStream::DeltaStream(Conversation& conversation, std::vector<core::Range> scope)
     : conversation_{conversation}, scope_{std::move(scope)} {
-  if (!is_download()) {
+  if (!conversation_.is_with_upstream) {
     keep({core::all_keys(), core::limits::tree_levels - 1});
     return;
   }
@@ -127,6 +127,8 @@ void DeltaStream::read() {
     std::erase_if(ranges_, [&](const core::Range& range) { return range.begin >= chunk.end; });
     ranges_.back().end = std::move(chunk.end);
     ours_ = std::move(chunk.records);
+    // An upstream sends whole values, so it must not be asked for those that may be here already.
+    wants_values_ = conversation_.has_values && (!conversation_.is_with_upstream || ours_.empty());
     const auto cells = std::min(first_cells + expected_ * 3 / 2, ours_.size());
     match(cells > first_cells / 2 ? cells : 0);
   };
@@ -140,10 +142,8 @@ void DeltaStream::read() {
 }
 
 void DeltaStream::match(std::size_t cells) {
-  // A download must not ask for large values that it may have already.
-  Match question{.ranges = ranges_,
-                 .bytes_max = conversation_.answer_bytes,
-                 .has_values = conversation_.has_values && (!is_download() || ours_.empty())};
+  Match question{
+      .ranges = ranges_, .bytes_max = conversation_.answer_bytes, .has_values = wants_values_};
   if (cells > 0) {
     auto sketch = sketch_of(conversation_.host.index().digest_key(), ours_, cells);
     question.cells = std::move(sketch.cells);
@@ -161,6 +161,17 @@ bool DeltaStream::on_matched(Matched matched, std::size_t cells) {
     return true;
   }
   if (!fits(matched)) return false;
+  if (conversation_.is_with_upstream && !is_download()) {
+    if (lacks_values(matched)) {
+      if (std::exchange(wants_values_, true)) return false;
+      match(cells);
+      return true;
+    }
+    for (auto& one : matched.records) {
+      one = excerpt_for_diff(conversation_.host, std::move(one.key), std::move(one.record),
+                             conversation_.has_values);
+    }
+  }
 
   // Every check has passed. From here on nothing can fail.
   const auto end = matched.all_up_to.empty() ? ranges_.back().end : matched.all_up_to;
@@ -188,9 +199,19 @@ bool DeltaStream::fits(const Matched& matched) const {
       return false;
     }
   }
-  const auto largest_value = is_download() ? core::limits::value_bytes_max : 0;
+  const auto largest_value = conversation_.is_with_upstream ? core::limits::value_bytes_max : 0;
   return bytes <= 4 * limits::chunk_bytes_max + largest_value &&
          std::ranges::is_sorted(matched.missing);
+}
+
+// Whether a record that differs is bare. Only its value shows what clients would read.
+bool DeltaStream::lacks_values(const Matched& matched) const {
+  return std::ranges::any_of(matched.records, [this](const Excerpt& theirs) {
+    if (!theirs.record.is_bare) return false;
+    const auto ours = std::ranges::lower_bound(ours_, theirs.key, {}, &Excerpt::key);
+    return ours == ours_.end() || ours->key != theirs.key ||
+           ours->record.head != theirs.record.head;
+  });
 }
 
 void DeltaStream::pair_up(Matched matched) {

@@ -21,7 +21,7 @@ namespace starling::diff {
 
 class DeltaStream {
  public:
-  // `scope` is in key order. A download asks for nothing outside of it, and skips Arrivals.
+  // `scope` is in key order. A satellite asks for nothing outside of it. A download skips Arrivals.
   DeltaStream(Conversation& conversation, std::vector<core::Range> scope);
 
   // Does the next step, if one is due. Returns whether front() is known.
@@ -48,6 +48,7 @@ class DeltaStream {
   void match(std::size_t cells);
   bool on_matched(Matched matched, std::size_t cells);
   bool fits(const Matched& matched) const;
+  bool lacks_values(const Matched& matched) const;
   void pair_up(Matched matched);
 
   Conversation& conversation_;
@@ -56,7 +57,8 @@ class DeltaStream {
   bool is_waiting_ = false;              // For the store or for B.
   std::vector<core::Range> ranges_;      // Of the chunk.
   std::vector<Excerpt> ours_;
-  std::size_t expected_ = 0;  // Differences in the next chunk, if the last one used a sketch.
+  bool wants_values_ = false;  // Match::has_values, for this chunk.
+  std::size_t expected_ = 0;   // Differences in the next chunk, if the last one used a sketch.
   core::Hlc read_at_;
   std::deque<Delta> deltas_;
   std::optional<Arrivals> arrivals_;

@@ -34,7 +34,6 @@ struct ChunkReader {
   std::move_only_function<void(Chunk)> done;
   std::size_t next_range = 0;
   std::size_t bytes = 0;
-  std::size_t read_bytes = 0;
   Chunk chunk{};
 
   void list() && {
@@ -47,16 +46,6 @@ struct ChunkReader {
     });
   }
 
-  Excerpt for_diff(core::Bytes key, core::Record record) const {
-    const bool is_ruled = !core::is_element(key) &&
-                          host.conflict_rules().rule_for(core::key_for_users(key)) != nullptr;
-    if (!is_ruled) record.context = {};
-    const auto kept_bytes = is_ruled             ? limits::ruled_value_bytes_max
-                            : options.has_values ? limits::shown_value_bytes
-                                                 : 0;
-    return excerpt_of(std::move(key), std::move(record), kept_bytes);
-  }
-
   Excerpt for_download(core::Bytes key, core::Record record) const {
     if (options.has_values || record.value.size() <= limits::small_value_bytes)
       return {std::move(key), std::move(record)};
@@ -66,18 +55,20 @@ struct ChunkReader {
   // Returns whether to read on.
   bool handle_listing(ports::Listing listing) {
     for (auto& [key, record, value_bytes] : listing.records) {
-      read_bytes += key.size() + value_bytes;
+      chunk.read_bytes += key.size() + value_bytes;
       const bool is_download = options.purpose == Purpose::download;
       if (is_download && host.index().has_passed(key, record.head)) continue;
-      chunk.records.push_back(is_download ? for_download(std::move(key), std::move(record))
-                                          : for_diff(std::move(key), std::move(record)));
+      chunk.records.push_back(
+          is_download
+              ? for_download(std::move(key), std::move(record))
+              : excerpt_for_diff(host, std::move(key), std::move(record), options.has_values));
       bytes += size_of(chunk.records.back());
     }
     auto& range = ranges[next_range];
     chunk.end = range.begin = std::min(listing.covered.end, range.end);
     if (range.is_empty()) ++next_range;
     return next_range < ranges.size() && chunk.records.size() < options.records_max &&
-           bytes < options.bytes_max && read_bytes < options.read_bytes_max;
+           bytes < options.bytes_max && chunk.read_bytes < options.read_bytes_max;
   }
 };
 
@@ -111,6 +102,21 @@ Excerpt excerpt_of(core::Bytes key, core::Record record, std::size_t kept_bytes)
     if (is_stub) record.value[crdt::stub_mark_offset] |= crdt::stub_mark;
   }
   return {std::move(key), std::move(record), static_cast<std::uint32_t>(bytes)};
+}
+
+Excerpt excerpt_for_diff(const Host& host, core::Bytes key, core::Record record, bool has_values) {
+  const bool is_ruled =
+      !core::is_element(key) && host.conflict_rules().rule_for(core::key_for_users(key)) != nullptr;
+  if (!is_ruled) record.context = {};
+  const auto kept_bytes = is_ruled     ? limits::ruled_value_bytes_max
+                          : has_values ? limits::shown_value_bytes
+                                       : 0;
+  return excerpt_of(std::move(key), std::move(record), kept_bytes);
+}
+
+core::Bytes version_of(const core::Bytes& key, const core::Record& record) {
+  if (core::is_share(key)) return core::encode_record(excerpt_of(key, record, 0).record);
+  return core::encode_record(core::Record{.head = record.head, .context = record.context});
 }
 
 std::uint64_t hash_of_field(core::BytesView payload, std::uint32_t bytes) {

@@ -19,6 +19,10 @@ namespace starling::diff {
 
 // Keeps at least the first `kept_bytes` of the value.
 Excerpt excerpt_of(core::Bytes key, core::Record record, std::size_t kept_bytes);
+// Keeps as much as a comparison needs. `has_values`: it shows them.
+Excerpt excerpt_for_diff(const Host& host, core::Bytes key, core::Record record, bool has_values);
+// Returns the record as in Looked::Version.
+core::Bytes version_of(const core::Bytes& key, const core::Record& record);
 // Returns the hash of a field's full value, given the payload of its excerpt.
 std::uint64_t hash_of_field(core::BytesView payload, std::uint32_t bytes);
 // Returns nullopt if the record is not a share or its value is invalid.
@@ -45,7 +49,8 @@ struct ChunkOptions {
 };
 struct Chunk {
   std::vector<Excerpt> records{};
-  core::Bytes end{};  // The chunk has all records of the ranges before this key.
+  core::Bytes end{};           // The chunk has all records of the ranges before this key.
+  std::size_t read_bytes = 0;  // From the store.
 };
 // Reads the beginning of `ranges`, which are in key order and not empty. `done` runs in a later
 // turn.

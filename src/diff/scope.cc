@@ -66,6 +66,17 @@ std::vector<core::Range> ranges_of(const Query& query) {
   return ranges;
 }
 
+std::vector<core::Range> ranges_of(const Query& query, const std::vector<core::Range>& within) {
+  std::vector<core::Range> parts;
+  for (const auto& selected : ranges_of(query)) {
+    for (const auto& [begin, end] : within) {
+      core::Range part{std::max(begin, selected.begin), std::min(end, selected.end)};
+      if (!part.is_empty()) parts.push_back(std::move(part));
+    }
+  }
+  return parts;
+}
+
 void Overview::add(const Entry& entry, const Query& query) {
   Group one{.database = core::space_of(entry.key),
             .prefix = core::decode_key(entry.key).value_or(core::Bytes{}),

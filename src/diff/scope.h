@@ -11,6 +11,8 @@ namespace starling::diff {
 bool is_within_limits(const Query& query);
 // Returns the ranges of base records that `query` selects, sorted and disjoint.
 std::vector<core::Range> ranges_of(const Query& query);
+// Returns their parts that lie in `within`, which is sorted and disjoint, too.
+std::vector<core::Range> ranges_of(const Query& query, const std::vector<core::Range>& within);
 
 // Counts keys by group. A group's name is the key up to the first of ":/.|" after the matching
 // filter prefix. Keys in a group are adjacent, so only the largest groups need to be kept.

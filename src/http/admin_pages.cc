@@ -53,7 +53,7 @@ HttpPages admin_pages(AdminSources given) {
                       .body = sources->metrics()};
   };
   pages["/api/v1/status"] = [sources] {
-    return json_answer(reports::status_json(sources->measure()));
+    return json_answer(reports::status_json(sources->measure(), /*is_public=*/true));
   };
   pages["/api/v1/members"] = [sources] {
     return json_answer(reports::members_json(sources->measure()));

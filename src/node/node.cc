@@ -67,7 +67,6 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                 forwarding_, proofs_,     deltas_,     tracker_,  prng.fork("sessions")},
       exchange_{shared_,          members_, neighbours_, heartbeats_, progress_, router_,
                 frontier_gossip_, tracker_, rumours_,    sessions_,   joining_,  readiness_},
-      compares_{shared_, members_, neighbours_, surveys_, prng.fork("compares")},
       roll_calls_{shared_,      members_, neighbours_, dial_tests_, tracker_,
                   stuck_watch_, joining_, surveys_,    persisted},
       rescue_{shared_, persisted.applied_deletes},
@@ -80,6 +79,8 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                 persisted},
       clock_guard_{shared_, joining_},
       satellites_{shared_, readiness_, clock_guard_, persisted, prng.fork("satellites")},
+      compares_{
+          shared_, members_, neighbours_, surveys_, satellites_.mirror(), prng.fork("compares")},
       conflict_watch_{options.conflict_alarm} {
   shared_.links.set_observer(std::bind_front(&Node::on_link, this));
   tracker_.resume(persisted.purge_progress);

@@ -587,10 +587,6 @@ std::string assumed_error_text(const Status& status) {
 
 std::optional<Finding> clock(const Facts& facts) {
   const auto& status = facts.node;
-  if (status.satellite) {
-    if (auto found = upstream_clock_finding(status); found && found->level == Level::failure)
-      return found;
-  }
   if (const auto* const member = status.member_apart()) {
     const auto& gap = *member->clock_gap;
     const auto name = called(*member, status);
@@ -615,7 +611,7 @@ std::optional<Finding> clock(const Facts& facts) {
                    "let this host reach its time server, or a member that has one"};
   }
   const auto judged = judge(Check::clock, facts);
-  if (status.satellite) return upstream_clock_finding(status);
+  if (status.satellite) return std::nullopt;  // See satellite::Shortfall::clock_ahead.
   if (status.members.size() <= 1)
     return Finding{"clock", Level::ok, "no other clock to compare with"};
   if (!judged.about) return std::nullopt;

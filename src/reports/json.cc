@@ -184,7 +184,7 @@ Json counters(const Measurements& from) {
   return json;
 }
 
-std::string status_json(const Measurements& from) {
+std::string status_json(const Measurements& from, bool is_public) {
   const auto& status = from.node;
   api::NodeState state{.id = core::to_text(status.id),
                        .name = status.name,
@@ -200,6 +200,7 @@ std::string status_json(const Measurements& from) {
                        .max_ttl = max_ttls_of(status),
                        .refused_peers = refused_peers_of(status),
                        .satellite = satellite_of(from)};
+  if (state.satellite && is_public) state.satellite->hide_prefixes();
   if (status.root) {
     const auto& digest = status.root->digest;
     state.root = {.count = status.root->count,

@@ -18,7 +18,8 @@
 namespace starling::reports {
 
 // Every metric of the catalogue under its path, and the fields that are not numbers.
-std::string status_json(const Measurements& from);
+// `is_public`: anyone may read it, so it leaves out a satellite's prefixes.
+std::string status_json(const Measurements& from, bool is_public = false);
 // Every metric with its path, Prometheus name, value, unit and meaning.
 std::string metrics_json(const Measurements& from);
 std::string members_json(const Measurements& from);

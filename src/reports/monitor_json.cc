@@ -192,6 +192,7 @@ std::string monitor_json(const Measurements& from, const Sights& sights, core::N
   if (sights.rules != nullptr) report.rules = rules_summary(*sights.rules, now.instant);
   if (names == KeyNames::hidden) {
     report.conflicts.clear();
+    if (report.satellite) report.satellite->hide_prefixes();
     for (auto& member : report.members.worst) {
       if (member.difference) member.difference->sample.clear();
     }

@@ -91,6 +91,7 @@ struct RespServer::Impl {
   std::size_t told_bytes = 0;                      // To the node.
   std::size_t waiters_served = 0;                  // In this turn.
   bool has_read_argument = false;                  // Part of a large one, since the last tick.
+  core::Hlc scope_version{};                       // Of a satellite, at the last tick.
   net::AtTurnEnd at_turn_end;
   net::Wakeup next_turn;
   net::Timer timer;
@@ -530,6 +531,12 @@ struct RespServer::Impl {
     if (const auto dropped = tls_gate.drop_older(now - core::limits::link_handshake_timeout))
       service.clients.rejected["memory"] += dropped;
     service.waiters.on_tick();
+    // No change of a key would ever end the wait for one that has left a satellite's scope.
+    const auto* const scope = service.is_satellite ? service.world.scope() : nullptr;
+    if (scope != nullptr && std::exchange(scope_version, scope->version) != scope->version) {
+      service.waiters.wake_all();
+      at_turn_end.request();
+    }
     service.report_interest();
     const bool is_queue_moving = std::exchange(has_read_argument, false) || runs_large_command();
     std::vector<Client*> stuck;

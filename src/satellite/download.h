@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <utility>
@@ -27,6 +28,11 @@ struct Findings {
   void keep(core::Hlc made) { kept_up_to = std::max(kept_up_to, made); }
 };
 
+// Requires a Divide or Match.
+Request request_of(diff::Body question);
+// Returns diff::Declined for a reply that answers neither.
+diff::Body answer_of(Reply::Body reply);
+
 class Download {
  public:
   struct Callbacks {
@@ -37,9 +43,11 @@ class Download {
 
   // The references must outlive this object.
   Download(replica::Replica& replica, diff::Host& host, std::shared_ptr<const Scope> scope,
-           std::uint64_t salt, Callbacks callbacks);
+           std::uint64_t salt, bool& is_merging, Callbacks callbacks);
 
-  // Sends a request. None may be open. `take` returns whether the reply fits the request.
+  // These two send a request once no other is open. `take` returns whether the reply fits it.
+  using Take = std::move_only_function<bool(Reply::Body)>;
+  void send(Request request, Take take);
   template <typename Answer>
   void ask(Request request, std::move_only_function<bool(Answer)> take) {
     send(std::move(request), [take = std::move(take)](Reply::Body body) mutable {
@@ -53,22 +61,27 @@ class Download {
 
   replica::Replica& replica;
   const std::shared_ptr<const Scope> scope;
+  bool& is_merging;  // A merge cannot be cancelled, so it may outlast this object.
   diff::Conversation conversation;
   // As of the last reply. Only up to `removable_up_to` may records be removed.
   core::Hlc horizon;
   core::Hlc removable_up_to;
+  bool replaces_shares = false;  // See Mirror::inherited_up_to_.
   Findings findings;
   // Some work has ended outside of a reply, so there is more to do in the next turn.
   bool is_awake = true;
 
  private:
-  using Take = std::move_only_function<bool(Reply::Body)>;
+  struct Asked {
+    Request request;
+    Take take;
+  };
 
-  void send(Request request, Take take);
   void ask_for_diff(diff::Body question, std::move_only_function<void(diff::Message)> on_answer);
 
   Callbacks callbacks_;
-  Take take_;  // Empty: no request is open.
+  // The first one is open. The download and a diff each have at most one here.
+  std::deque<Asked> asked_;
 };
 
 }

@@ -114,7 +114,8 @@ struct Watermarks {
   // `completeness` while records that a joining or returning host has brought are spreading.
   core::Hlc removable_up_to{};
   core::Hlc horizon{};
-  core::Hlc latest_join{};  // See stability::Stability::latest_since.
+  // Since this join or placeholder (crdt/stub.h), old values may be on their way to the upstream.
+  core::Hlc latest_join{};
   // As in stability::Date, and how far Reply::hlc is ahead of that date.
   std::uint64_t lead_ms = 0;
   std::uint64_t vouched_ms = 0;
@@ -126,7 +127,7 @@ struct Reply {
   using Body = std::variant<Divided, Matched, Fetched, Changed, Declined>;
 
   core::Hlc hlc{};  // The upstream's time, read after the records.
-  // The first reply of a link has it, and so does each Fetched. Most others leave it out.
+  // The first reply of a link has it, and so does each Fetched and Matched. Most others do not.
   std::optional<Watermarks> watermarks{};
   Body body{};
   friend bool operator==(const Reply&, const Reply&) = default;

@@ -6,7 +6,9 @@
 #include <utility>
 
 #include "core/assert.h"
+#include "core/guards.h"
 #include "satellite/limits.h"
+#include "stability/limits.h"
 
 namespace starling::satellite {
 namespace {
@@ -39,12 +41,17 @@ Mirror::Mirror(replica::Replica& replica, const replica::Clock& clock, diff::Hos
                       prng.fork("repeats")} {
   STARLING_ASSERT(storage_.options.is_satellite);
   storage_.own_databases = state_.own_databases;
+  if (!core::holds(core::Guard::horizon_is_saved)) state_.horizon = {};
   on_loaded_changed();
 }
 
 Mirror::Link::Link(Mirror& mirror, LinkId link_id)
     : id{link_id},
-      download{mirror.replica_, mirror.host_, mirror.state_.scope, mirror.prng_.next(),
+      download{mirror.replica_,
+               mirror.host_,
+               mirror.state_.scope,
+               mirror.prng_.next(),
+               mirror.is_merging_,
                Download::Callbacks{.send = std::bind_front(mirror.callbacks_.send, link_id),
                                    .on_removed = std::bind_front(&Mirror::on_removed, &mirror)}} {}
 
@@ -91,7 +98,8 @@ void Mirror::on_reply(LinkId id, Reply reply) {
 
 LinkProblem Mirror::on_watermarks(Link& link, const Watermarks& watermarks) {
   // Such a member may hold values that were deleted and purged.
-  if (watermarks.completeness < state_.horizon) return LinkProblem::rolled_back;
+  if (watermarks.completeness < state_.horizon && core::holds(core::Guard::upstream_horizon))
+    return LinkProblem::rolled_back;
   // A member with a wrong date must not lock out all others.
   const auto now = clock_.hlc();
   const auto remember = [&](core::Hlc& highest, core::Hlc reported) {
@@ -106,6 +114,8 @@ LinkProblem Mirror::on_watermarks(Link& link, const Watermarks& watermarks) {
   const bool has_all_brought = watermarks.completeness > state_.latest_join;
   link.download.horizon = watermarks.horizon;
   link.download.removable_up_to = has_all_brought ? watermarks.removable_up_to : core::Hlc{};
+  link.download.replaces_shares = link.download.removable_up_to >= inherited_up_to_ &&
+                                  core::holds(core::Guard::shares_replaced);
   return LinkProblem::none;
 }
 
@@ -172,7 +182,11 @@ void Mirror::on_loaded_changed() {
 
 // Keys with a TTL are then missing here, although their records are not.
 bool Mirror::is_clock_ahead() const {
-  return reported_.clock_ahead_ms.value_or(0) > core::limits::clock_near_ms;
+  if (!link_) return false;
+  // A reply that was delayed also looks early, so only a lead is certain from the first minute.
+  using stability::limits::clock_in_step_ms;
+  const bool has_lead = clock_.node_time().lead_ms() > clock_in_step_ms;
+  return reported_.clock_ahead_ms > (has_lead ? clock_in_step_ms : core::limits::clock_near_ms);
 }
 
 // ---- a turn -------------------------------------------------------------------------------------
@@ -182,7 +196,7 @@ void Mirror::end_turn() {
     erase();
     if (link_) advance(*link_);
   }
-  replica_.prefix_waits.set_paused(is_loading_ || has_open_removals_);
+  replica_.prefix_waits.set_paused(is_loading_ || has_open_removals_ || is_clock_ahead());
 }
 
 std::optional<core::Instant> Mirror::next_deadline() const {
@@ -190,17 +204,20 @@ std::optional<core::Instant> Mirror::next_deadline() const {
   if (!may_work())
     return link_ || can_erase ? std::optional{clock_.instant() + limits::busy_pause} : std::nullopt;
   if (can_erase || (link_ && link_->download.is_awake)) return clock_.next_turn();
-  return std::nullopt;
+  return link_ ? link_->next_poll_at : std::nullopt;
 }
 
-// Removals take space, too, until the store has been compacted.
 bool Mirror::may_work() const {
+  // If its link has ended, a listing for the next link or the eraser would miss these records.
+  if (is_merging_) return false;
+  // Removals take space, too, until the store has been compacted.
   return storage_.lifecycle() == replica::Lifecycle::serving && host_.is_ready() &&
          !storage_.outbox.is_congested(clock_.instant()) && !storage_.is_disk_used_up_for_cleanup();
 }
 
 void Mirror::advance(Link& link) {
   link.download.is_awake = false;
+  if (clock_.instant() >= link.next_poll_at) link.next_poll_at.reset();
   while (!link.is_polling) {
     if (link.intake) {
       if (!link.intake->advance()) return;
@@ -211,8 +228,10 @@ void Mirror::advance(Link& link) {
       poll(link);
     } else if (link.watermarks && position_ != 0 && is_comparison_due(link)) {
       begin_comparison(link);
-    } else {
+    } else if (!link.next_poll_at) {
       poll(link);
+    } else {
+      return;
     }
   }
 }
@@ -220,8 +239,9 @@ void Mirror::advance(Link& link) {
 // ---- polls --------------------------------------------------------------------------------------
 
 void Mirror::poll(Link& link) {
+  if (position_ == 0) inherited_up_to_ = std::max(storage_.index.largest_hlc(), clock_.hlc());
   Poll request{.after = position_,
-               .wants_reply = !link.at_end_at,
+               .wants_reply = !link.at_end_at || link.is_asking,
                .is_incomplete = !is_complete() || is_clock_ahead()};
   if (is_complete()) request.bounds = replica_.writer.heard().gaps(limits::bounds_max);
   link.is_polling = true;
@@ -243,8 +263,11 @@ bool Mirror::on_changed(Link& link, Changed changed) {
   if (changed.position == 0 || (changed.gaps & ~all_prefixes()) != 0) return false;
   if (!std::ranges::all_of(changed.records, is_valid)) return false;
   link.is_polling = false;
+  // The next poll would wait this long at the upstream, and hold up each request of the diff.
+  if (link.is_asking && changed.is_at_end)
+    link.next_poll_at = clock_.instant() + limits::poll_pause;
   link.intake.emplace(link.download, nullptr);
-  to_compare_ |= changed.gaps;
+  if (core::holds(core::Guard::gap_compared)) to_compare_ |= changed.gaps;
   // The upstream stores a replacement after its elements, so they are in the log before it.
   const bool has_elements = changed.is_at_end && is_complete();
   for (auto& record : std::exchange(changed.records, {}))
@@ -333,11 +356,30 @@ void Mirror::end_comparison(Link& link) {
 
 void Mirror::take_findings(Link& link) {
   const auto found = std::exchange(link.download.findings, {});
-  kept_up_to_ = std::max(kept_up_to_, found.kept_up_to);
+  if (core::holds(core::Guard::kept_compared_again))
+    kept_up_to_ = std::max(kept_up_to_, found.kept_up_to);
   if (found.shortfall != Shortfall::none) shortfall_ = found.shortfall;
   if (found.shortfall == Shortfall::disk_full) was_disk_low_ = storage_.disk.is_low_on_space();
   reported_.records_stored += found.stored;
   reported_.records_removed += found.removed;
+}
+
+// ---- diffs --------------------------------------------------------------------------------------
+
+std::optional<LinkId> Mirror::link() const {
+  return link_ && link_->watermarks ? std::optional{link_->id} : std::nullopt;
+}
+
+void Mirror::ask(Request request, std::move_only_function<void(Reply::Body)> on_reply) {
+  STARLING_ASSERT(!link_->is_asking);
+  hurry();
+  link_->is_asking = true;
+  link_->download.send(std::move(request),
+                       [this, on_reply = std::move(on_reply)](Reply::Body body) mutable {
+                         link_->is_asking = false;
+                         on_reply(std::move(body));
+                         return true;
+                       });
 }
 
 // ---- removals -----------------------------------------------------------------------------------
@@ -378,8 +420,7 @@ MirrorStatus Mirror::status() const {
   status.scope = state_.scope;
   status.is_erasing = !state_.erasing.empty();
   status.shortfall = shortfall_;
-  if (link_ && shortfall_ == Shortfall::none && is_clock_ahead())
-    status.shortfall = Shortfall::clock_ahead;
+  if (shortfall_ == Shortfall::none && is_clock_ahead()) status.shortfall = Shortfall::clock_ahead;
   status.has_loaded_any = !state_.loaded.empty();
   if (state_.scope && is_loading_) {
     std::ranges::remove_copy_if(state_.scope->read, std::back_inserter(status.loading),

@@ -53,6 +53,13 @@ class Mirror {
   // An operator waits for proof that this satellite is in sync.
   void hurry();
 
+  // For DiffChannel. There is no link here until the upstream has replied. The other three require
+  // one, and ask() requires that the last question has been answered.
+  std::optional<LinkId> link() const;
+  bool is_asking() const { return link_->is_asking; }
+  void ask(Request request, std::move_only_function<void(Reply::Body)> on_reply);
+  core::Hlc upstream_horizon() const { return link_->download.horizon; }
+
   // Call it before Replica::end_turn, which hands out the listings.
   void end_turn();
   std::optional<core::Instant> next_deadline() const;
@@ -78,6 +85,8 @@ class Mirror {
     std::optional<Comparison> comparison{};
     Changed changed{};        // Without its records.
     bool is_hurried = false;  // The open poll needs a reply even if nothing has changed.
+    bool is_asking = false;   // A request of a diff is open, or waits for its turn.
+    std::optional<core::Instant> next_poll_at{};  // Until then, the link is kept free for a diff.
     Prefixes compared = 0;
     std::optional<core::Instant> at_end_at{};  // None: the next poll needs a reply immediately.
   };
@@ -118,6 +127,7 @@ class Mirror {
   bool is_loading_ = true;  // There is no scope, or `state_.loaded` does not cover it.
   std::optional<core::Instant> age_saved_at_;
   bool has_unsaved_watermarks_ = false;
+  bool is_merging_ = false;
   std::unique_ptr<Link> link_;
   std::optional<Eraser> eraser_;
 
@@ -125,6 +135,9 @@ class Mirror {
   std::uint64_t process_ = 0;
   LogPosition position_ = 0;
   Prefixes to_compare_ = 0;
+  // What did not come from that process was made up to here. If the upstream is complete beyond it,
+  // a join of shares could only keep increments or resets that the members have lost.
+  core::Hlc inherited_up_to_;
 
   // What has happened since the last comparison of all prefixes began.
   core::Hlc kept_up_to_;  // See Findings.

@@ -37,6 +37,12 @@ bool Scope::reads(const core::Range& range) const {
   return false;
 }
 
+bool Scope::reads_some(core::Space in_database, core::BytesView user_prefix) const {
+  return in_database == database && std::ranges::any_of(read, [&](core::BytesView prefix) {
+           return prefix.starts_with(user_prefix) || user_prefix.starts_with(prefix);
+         });
+}
+
 core::Result<void> check(const Scope& scope) {
   const auto refuse = [](std::string why) {
     return core::fail(core::Errc::malformed, std::move(why));

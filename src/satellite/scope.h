@@ -36,6 +36,8 @@ struct Scope {
   bool reads(core::BytesView record) const { return prefix_of(record).has_value(); }
   // Whether the range lies within the base records, the siblings or the elements of one prefix.
   bool reads(const core::Range& range) const;
+  // Whether it reads any key of this database that has this prefix.
+  bool reads_some(core::Space in_database, core::BytesView user_prefix) const;
 
   friend bool operator==(const Scope&, const Scope&) = default;
 };

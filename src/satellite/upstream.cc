@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/assert.h"
+#include "core/guards.h"
 #include "diff/answers.h"
 #include "satellite/limits.h"
 #include "satellite/record_reader.h"
@@ -61,7 +62,7 @@ Changed with_records(const Scope& scope, const std::vector<ChangeLog::Entry>& en
     const auto present = found.find(entry.key);
     if (present == found.end()) {
       // It was purged, or is unreadable. Only a comparison shows what it has ended.
-      if (!was_swept(entry, fetched.bases))
+      if (!was_swept(entry, fetched.bases) && core::holds(core::Guard::absent_compared))
         changed.gaps |= static_cast<std::uint16_t>(1 << *scope.prefix_of(entry.key));
       continue;
     }
@@ -262,13 +263,16 @@ void Upstream::serve_comparison(LinkId id, Request request) {
     return read_records(replica_, std::move(fetch->keys), done);
   auto* const match = std::get_if<Match>(&request);
   auto question = match != nullptr ? diff::Body{std::move(*match)} : std::get<Divide>(request);
-  diff::answer(host_, std::move(question), diff::Purpose::download, [this, done](auto answer) {
-    auto body = reply_of(std::move(answer));
-    if (const auto* const matched = std::get_if<Matched>(&body)) {
-      for (const auto& one : matched->records) replica_.writer.on_sent_to_peer(one.record);
-    }
-    done(std::move(body));
-  });
+  diff::answer(host_, std::move(question), diff::Purpose::download,
+               [this, done](diff::Body answer, std::size_t listed_bytes) {
+                 unpaid_bytes_ += listed_bytes / limits::listed_bytes_per_charged_byte;
+                 auto body = reply_of(std::move(answer));
+                 if (const auto* const matched = std::get_if<Matched>(&body)) {
+                   for (const auto& one : matched->records)
+                     replica_.writer.on_sent_to_peer(one.record);
+                 }
+                 done(std::move(body));
+               });
 }
 
 // ---- polls --------------------------------------------------------------------------------------
@@ -350,10 +354,13 @@ Watermarks Upstream::watermarks() const {
   const auto unsigned_ms = [](std::int64_t ms) {
     return static_cast<std::uint64_t>(std::max<std::int64_t>(ms, 0));
   };
+  // A placeholder shows that an old value is missing here, as it may be after a join.
+  const auto placeholder_at =
+      core::holds(core::Guard::placeholder_waits) ? storage_.last_placeholder_at : core::Hlc{};
   return {.completeness = stability.completeness(),
           .removable_up_to = std::min(stability.completeness(), stability.spread_up_to()),
           .horizon = stability.horizon(),
-          .latest_join = stability.latest_since(),
+          .latest_join = std::max(stability.latest_since(), placeholder_at),
           .lead_ms = unsigned_ms(clock_.node_time().lead_ms()),
           .vouched_ms = date.has_source() ? unsigned_ms(date.vouched_ms) : 0,
           .epoch_ms = unsigned_ms(date.epoch_ms)};
@@ -372,6 +379,8 @@ void Upstream::reply(LinkId id, std::size_t& served, const Watermarks& watermark
 void Upstream::send(LinkId id, Link& link, const Watermarks& watermarks, Reply::Body body) {
   const auto now = clock_.instant();
   link.stage = Stage::idle;
+  // The reply carries the present time, which may have jumped since the records were read.
+  if (const auto reason = callbacks_.refusal()) body = Declined{*reason};
   if (const auto* const changed = std::get_if<Changed>(&body)) {
     link.sent_up_to = changed->position;
     link.was_at_end = changed->is_at_end && changed->gaps == 0;
@@ -383,7 +392,10 @@ void Upstream::send(LinkId id, Link& link, const Watermarks& watermarks, Reply::
   const bool has_other_date = watermarks.epoch_ms != link.epoch_sent_ms ||
                               watermarks.lead_ms > std::uint64_t{core::limits::clock_close_ms};
   Reply reply{.hlc = clock_.hlc(), .body = std::move(body)};
-  if (is_due || has_other_date || std::holds_alternative<Fetched>(reply.body)) {
+  // These two tell which records are absent, and the watermarks tell why.
+  const bool shows_absence =
+      std::holds_alternative<Fetched>(reply.body) || std::holds_alternative<Matched>(reply.body);
+  if (is_due || has_other_date || shows_absence) {
     reply.watermarks = watermarks;
     link.watermarks_sent_at = now;
     link.epoch_sent_ms = watermarks.epoch_ms;

@@ -128,7 +128,7 @@ def databases(office, shop):
             wait_until(lambda: here.info()["blocked_clients"] == 1, TIMEOUT, "the blocked reader")
             office.redis("XADD", "to:s17:log", "*", "news", "sale")
             equal(reader.receive()[0][1][0][1], [b"news", b"sale"])
-        contains(error_of(shop, "XREADGROUP", "GROUP", "g", "shop", "STREAMS", "to:s17:log", ">"), "NOPERM", "XREAD")
+        contains(error_of(shop, "XREADGROUP", "GROUP", "g", "shop", "STREAMS", "to:s17:log", ">"), cannot("write 'to:s17:log'"))
 
 
 def releases(second, shop, folder):
@@ -174,8 +174,9 @@ def releases(second, shop, folder):
         for version, oldest in map(str.split, log.read_text().splitlines()):
             assert int(oldest) >= int(version), log.read_text()
 
-    with checks.case("watch and AWAIT refuse a prefix under which nothing can arrive"):
+    with checks.case("watch, scan and AWAIT refuse a prefix under which nothing can arrive"):
         contains(output(shop, 2, "watch", "cost:"), "holds no keys with the prefix 'cost:'", "'price:'")
+        contains(output(shop, 2, "kv", "scan", "--prefix", "cost:"), "holds no keys with the prefix 'cost:'")
         equal(error_of(shop, "STARLING", "AWAIT", "cost:", 0), "NOPERM " + cannot("read 'cost:'"))
 
 
@@ -197,16 +198,17 @@ def online(office, shop):
         contains(shop.log(), "ready to serve clients")
 
     with checks.case("the commands of members say what to run instead, and that advice works"):
-        for words, advice in ((["invite"], "on a member"), (["members"], "starling status"), (["diff", office.name], "starling check"),
-                              (["why", "price:7"], "starling why on a member"), (["history"], "on a member"),
-                              (["cluster", "leave", "--yes"], "starling satellites remove"), (["node", "freeze"], "satellite"),
+        for words, advice in ((["invite"], "on a member"), (["members"], "starling status"), (["check", "--all"], "starling check"),
+                              (["why", "price:7"], "on a member"), (["history"], "on a member"),
+                              (["cluster", "leave", "--yes"], "starling satellites remove"), (["node", "adopt"], "only a member"),
                               (["satellites", "list"], "on a member"), (["backup", "create", shop.folder / "b"], "kv export --db N")):
             contains(output(shop, 2, *words), "satellite", advice)
         export = shop.folder / "local.resp"
         output(shop, 0, "kv", "export", "--db", 1, export)
-        output(shop, 0, "kv", "import", export, "--overwrite")
-        contains(output(shop, 0, "kv", "export", "--prefix", "to:", shop.folder / "to.resp"), "2 keys")
-        contains(output(shop, 2, "kv", "import", shop.folder / "to.resp", "--rewrite"), "this satellite cannot")
+        assert "starling check" not in output(shop, 0, "kv", "import", export, "--overwrite")
+        contains(output(shop, 0, "kv", "export", "--prefix", "to:", shop.folder / "to.resp"), "2 keys", "only its scope")
+        contains(output(shop, 2, "kv", "import", shop.folder / "to.resp", "--rewrite"), "this satellite cannot", "on a member")
+        output(office, 0, "kv", "import", shop.folder / "to.resp")
         output(shop, 0, "conflicts", "rescue", "list")
         contains(output(shop, 0, "node", "verify"), "intact")
         output(shop, 0, "diff", f"redis://127.0.0.1:{office.redis_port}", "--db", 0, "--prefix", "price:")
@@ -241,7 +243,8 @@ def new_scope(office, shop):
         equal((shop.redis("GET", "price:7"), shop.http("/readyz")[0]), (b"7", 200))
         contains(error_of(shop, "STARLING", "AWAIT", "cost:", 50), "INCOMPLETE")
         contains(output(shop, 2, "get", "cost:7"), "'cost:'")
-        wait_until(lambda: "starling node thaw" in shop.cli("doctor").stdout, TIMEOUT, "the advice to thaw")
+        wait_until(lambda: "starling doctor on that member" in shop.cli("doctor").stdout, TIMEOUT, "the advice")
+        contains(office.cli("doctor").stdout, "node thaw")
         contains(output(shop, 0, "status"), "WARNING", "'cost:' (loading)", "it is frozen")
         office.cli("node", "thaw", check=True)
         output(shop, 0, "check", "--within", "3m")

@@ -497,7 +497,7 @@ function satellite_view(satellite) {
     ["Satellite", shown(satellite.name), `scope ${shown(satellite.scope)}`],
     ["Upstream", escaped(text(satellite.upstream) ?? "not connected"), escaped(text(satellite.upstream_address) ?? "")],
     ["Last in sync", satellite.data_age_ms === null ? "never" : ago(satellite.data_age_ms)],
-    ["Prefixes", words(satellite.read) ?? "none", loading && `loading ${loading}`],
+    ["Prefixes", words(satellite.read) ?? "see starling status", loading && `loading ${loading}`],
     ["Local databases", words(satellite.local_databases) ?? "none"],
   ]);
 }

@@ -10,6 +10,7 @@
 #include "diff/answers.h"
 #include "diff/comparison.h"
 #include "node/limits.h"
+#include "satellite/diff_channel.h"
 
 namespace starling::node {
 namespace {
@@ -33,7 +34,8 @@ struct Compares::Job {
   bool is_page_wanted = true;
   bool has_ended = false;  // The last page was handed out.
 
-  std::optional<diff::Comparison> comparison{};  // If this node is A.
+  std::optional<satellite::DiffChannel> upstream{};  // On a satellite, instead of `channel`.
+  std::optional<diff::Comparison> comparison{};      // If this node is A.
   diff::Run run{};    // The last question to A, or the last one of a reader on another node.
   diff::Page page{};  // Its answer.
   bool has_page_of_a = false;
@@ -68,8 +70,9 @@ struct Compares::Job {
 };
 
 Compares::Compares(Shared& shared, const membership::Membership& members, Neighbours& neighbours,
-                   Surveys& surveys, core::Prng prng)
+                   Surveys& surveys, satellite::Mirror* mirror, core::Prng prng)
     : shared_{shared},
+      mirror_{mirror},
       host_{shared},
       prng_{prng},
       numbers_{prng_.next() >> 32},
@@ -103,6 +106,25 @@ core::Result<Compares::Side> Compares::find(const std::string& called) const {
       fmt::format("several members are called {}; specify one by its id:{}", called, ids));
 }
 
+// "No differences" must not be the answer about keys that the satellite does not mirror.
+core::Result<Compares::Side> Compares::find_upstream(const LocalCompare& call) const {
+  const auto refuse = [](std::string why) {
+    return core::fail(core::Errc::refused, std::move(why));
+  };
+  if (!call.from.empty() || call.peer != "upstream")
+    return refuse("a satellite can be compared only with its upstream: STARLING DIFF upstream");
+  if (!mirror_->link()) return refuse("this satellite has no link to an upstream");
+  const auto& scope = *mirror_->scope();
+  const auto database = call.query.database;
+  if (database != diff::Query::any_database && database != scope.database)
+    return refuse(fmt::format("the scope {} mirrors no keys of database {}", scope.name, database));
+  for (const auto& [prefix, excludes] : call.query.filters) {
+    if (!excludes && !scope.reads_some(scope.database, prefix))
+      return refuse(fmt::format("the scope {} has no keys under '{}'", scope.name, prefix));
+  }
+  return Side{.id = {}, .name = call.peer, .address = {}};
+}
+
 template <typename Predicate>
 void Compares::close_if(Predicate is_meant) {
   jobs_.remove_if([&](Job& job) {
@@ -132,8 +154,13 @@ core::Result<Compares::Job*> Compares::open(const core::Result<Side>& a,
   const bool is_a = a->id == host_.id();
   auto& job = jobs_.emplace_back(DiffChannel{parts_, is_a ? b->id : a->id, relay}, a->name, b->name,
                                  now, now);
-  if (is_a) {
-    ++shared_.counters.compares;
+  if (is_a) ++shared_.counters.compares;
+  if (mirror_ != nullptr) {
+    auto& upstream = job.upstream.emplace(*mirror_);
+    job.comparison.emplace(host_, b->id, std::move(query), prng_.next(),
+                           std::bind_front(&satellite::DiffChannel::ask, &upstream),
+                           mirror_->scope()->ranges());
+  } else if (is_a) {
     job.comparison.emplace(host_, b->id, std::move(query), prng_.next(),
                            std::bind_front(&DiffChannel::ask, &job.channel));
   } else {
@@ -164,7 +191,8 @@ void Compares::on_compare(LocalCompare call) {
     return;
   }
   close_if(is_paused);
-  const auto job = open(find(call.from), find(call.peer), std::move(call.query), {});
+  const auto b = mirror_ != nullptr ? find_upstream(call) : find(call.peer);
+  const auto job = open(find(call.from), b, std::move(call.query), {});
   if (!job) return refuse(job.error().detail);
   (*job)->client = call.reply_to;
   (*job)->is_paced = call.pages == LocalCompare::Pages::first;
@@ -211,7 +239,7 @@ core::Result<void> Compares::on_message(core::NodeId link, diff::Message message
   } else {
     ++answering_;
     diff::answer(host_, std::move(message.body), diff::Purpose::diff,
-                 [this, requester](diff::Body body) {
+                 [this, requester](diff::Body body, std::size_t) {
                    --answering_;
                    answer(requester, std::move(body));
                  });
@@ -271,7 +299,8 @@ void Compares::advance(Job& job) {
     } else if (job.comparison && now >= job.ready_at + limits::compare_silence_max) {
       job.fail({job.a_name + " is starting or overloaded"});
     }
-    if (auto failure = job.channel.advance()) job.fail(*std::move(failure));
+    if (auto failure = job.upstream ? job.upstream->advance() : job.channel.advance())
+      job.fail(*std::move(failure));
     const bool is_late = job.is_paced && now >= job.asked_at + limits::compare_page_interval;
     if (!job.is_page_wanted || !(job.has_page() || is_late)) return;
     hand_out(job);

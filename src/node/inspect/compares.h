@@ -5,6 +5,8 @@
 //   application ─LocalCompare──▶ this node, A ═questions═▶ B
 //   application ─LocalCompare──▶ this node ─Run─▶ A ═questions═▶ B
 //               ◀─Page─────────            ◀─Page─
+//
+// A satellite is always A, and B is its upstream.
 
 #include <cstddef>
 #include <cstdint>
@@ -15,14 +17,15 @@
 #include "core/prng.h"
 #include "node/inspect/diff_channel.h"
 #include "node/inspect/diff_host.h"
+#include "satellite/mirror.h"
 
 namespace starling::node {
 
 class Compares {
  public:
-  // All references outlive this.
+  // All references outlive this, and so does `mirror`, which is null on a member.
   Compares(Shared& shared, const membership::Membership& members, Neighbours& neighbours,
-           Surveys& surveys, core::Prng prng);
+           Surveys& surveys, satellite::Mirror* mirror, core::Prng prng);
   ~Compares();
 
   void on_compare(LocalCompare call);
@@ -52,6 +55,7 @@ class Compares {
 
   // Finds a node by name, id or address. The error message is suitable for users.
   core::Result<Side> find(const std::string& called) const;
+  core::Result<Side> find_upstream(const LocalCompare& call) const;
   // `relay`: see DiffChannel.
   core::Result<Job*> open(const core::Result<Side>& a, const core::Result<Side>& b,
                           diff::Query query, core::NodeId relay);
@@ -63,6 +67,7 @@ class Compares {
   void hand_out(Job& job);
 
   Shared& shared_;
+  satellite::Mirror* const mirror_;
   DiffHost host_;
   core::Prng prng_;
   std::uint64_t numbers_;  // Starts at random: a relay may deliver replies from before a restart.

@@ -36,11 +36,8 @@ void DiffHost::look_up(diff::Look look, std::move_only_function<void(diff::Looke
       auto& version = looked.versions.emplace_back();
       if (writer) version.heard = shared_.replica.writer.heard().up_to(writer);
       const auto& stored = storage_.records.pinned(key);
-      if (stored.presence != ports::Presence::found) continue;
-      const auto& record = stored.record;
-      version.record = core::encode_record(
-          core::is_share(key) ? diff::excerpt_of(key, record, 0).record
-                              : core::Record{.head = record.head, .context = record.context});
+      if (stored.presence == ports::Presence::found)
+        version.record = diff::version_of(key, stored.record);
     }
     reply(std::move(looked));
   };

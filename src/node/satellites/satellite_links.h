@@ -34,6 +34,7 @@ class SatelliteLinks {
 
   // Null on a member.
   const satellite::Mirror* mirror() const { return mirror_ ? &*mirror_ : nullptr; }
+  satellite::Mirror* mirror() { return mirror_ ? &*mirror_ : nullptr; }
   // Empty on a satellite.
   std::vector<satellite::LinkStatus> links() const;
 

@@ -3,9 +3,8 @@
 #include <fmt/core.h>
 
 #include <chrono>
-#include <cstdlib>
+#include <utility>
 
-#include "core/limits.h"
 #include "satellite/limits.h"
 #include "text/words.h"
 
@@ -18,13 +17,19 @@ using satellite::ConnectionFailure;
 using satellite::ConnectionStatus;
 using satellite::MirrorStatus;
 
+// The states of the API are in the same order.
+static_assert(std::to_underlying(api::MirrorState::in_sync) ==
+              std::to_underlying(MirrorStatus::State::in_sync));
+
 // `doctor` fails once the data is this old, as it does for members that have not been compared.
 constexpr std::chrono::seconds stale_after{90};
 // A satellite that has just started has old data, but needs this long at most to connect.
 constexpr std::chrono::seconds connect_grace{10};
 
 constexpr auto enrol_again =
-    "run starling satellites invite SCOPE on a member, and starling join INVITATION here";
+    "run starling satellites invite SCOPE --name NAME on a member, and starling join INVITATION "
+    "here";
+constexpr auto wait_for_member = "wait; if this lasts, run starling doctor on that member";
 
 // ---- the link -----------------------------------------------------------------------------------
 
@@ -35,66 +40,24 @@ struct Remedy {
 
 Remedy remedy_for(satellite::Refusal refusal) {
   using enum satellite::Refusal;
-  switch (refusal) {
-    case none:
-    case busy:
-    case unknown:
-      break;
-    case removed:
-      return {
-          "it keeps serving its old data; to admit it again, run starling satellites invite SCOPE "
-          "--name NAME on a member, and starling join INVITATION here",
-          true};
-    case copied:
-      return {fmt::format("stop the other copy; or, if both should run, {}", enrol_again), true};
-    case name_taken:
-    case bad_name:
-      return {
-          "run starling satellites invite SCOPE --name NEW_NAME on a member, and starling join "
-          "INVITATION here",
-          true};
-    case expired:
-    case revoked:
-    case spent:
-      return {enrol_again, true};
-    case too_many:
-      return {"on a member, remove satellites that are no longer used: starling satellites list",
-              true};
-    case other_version:
-      return {"upgrade whichever of the two hosts has the older release", true};
-  }
-  return {"wait; if this lasts, run starling doctor on that member"};
+  if (satellite::is_temporary(refusal)) return {wait_for_member};
+  if (refusal == copied)
+    return {fmt::format("stop the other copy; or, if both should run, {}", enrol_again), true};
+  if (refusal == too_many)
+    return {"on a member, remove those that starling satellites list shows as long away", true};
+  if (refusal == other_version)
+    return {"upgrade whichever of the two hosts has the older release", true};
+  return {enrol_again, true};
 }
 
+// A member's own `doctor` knows why it declines.
 Remedy remedy_for(satellite::LinkProblem problem) {
   using enum satellite::LinkProblem;
-  switch (problem) {
-    case none:
-    case not_ready:
-    case behind:
-      break;
-    case frozen:
-      return {"on that member: starling node thaw"};
-    case clock_off:
-      return {"correct that member's date; starling doctor there shows how far it is off"};
-    case rolled_back:
-      return {
-          fmt::format("wait until that member has caught up with the others; if the whole "
-                      "cluster was restored from a backup, {}",
-                      enrol_again)};
-    case older_scope:
-      return {
-          "wait until that member has caught up with the others; if the cluster was restored "
-          "from a backup, run starling satellites scopes set on a member again"};
-    case local_database:
-      return {
-          "on a member, give the scope another --db with starling satellites scopes set; or "
-          "empty this host's data directory, which deletes its local keys, and enrol it again",
-          true};
-    case protocol:
-      return {"compare the releases of both hosts with starling version, and report this as a bug"};
-  }
-  return {"wait; if this lasts, run starling doctor on that member"};
+  if (problem == older_scope)
+    return {"wait; if this lasts, run starling satellites scopes set on a member again"};
+  if (problem == local_database)
+    return {"on a member, give the scope another --db with starling satellites scopes set", true};
+  return {wait_for_member};
 }
 
 Remedy remedy_for(const ConnectionStatus& connection, const MirrorStatus& mirror) {
@@ -216,31 +179,18 @@ Finding mirrored_data_finding(const node::Status& status, const ConnectionStatus
               connection.upstream_name};
 }
 
+// Findings are public, so they name no prefixes.
 Finding scope_finding(const MirrorStatus& mirror) {
   const auto& name = mirror.scope->name;
   if (!mirror.loading.empty()) {
-    return {"scope", Level::warning,
-            fmt::format("keys under '{}' answer LOADING until they are downloaded",
-                        text::join(mirror.loading, "', '")),
-            "keep this host connected; starling check waits for the download"};
+    return {
+        "scope", Level::warning,
+        fmt::format("some prefixes of the scope {} answer LOADING until they are downloaded", name),
+        "keep this host connected; starling check waits for the download"};
   }
   return {"scope", Level::ok,
           fmt::format("all prefixes of the scope {} are downloaded{}", name,
                       mirror.is_erasing ? "; keys that have left it are being removed" : "")};
-}
-
-api::MirrorState code_of(MirrorStatus::State state) {
-  switch (state) {
-    case MirrorStatus::State::offline:
-      break;
-    case MirrorStatus::State::catching_up:
-      return api::MirrorState::catching_up;
-    case MirrorStatus::State::incomplete:
-      return api::MirrorState::incomplete;
-    case MirrorStatus::State::in_sync:
-      return api::MirrorState::in_sync;
-  }
-  return api::MirrorState::offline;
 }
 
 }
@@ -250,7 +200,7 @@ api::SatelliteStatus satellite_status(const node::Status& status,
   const auto& mirror = status.satellite.value();
   const bool is_linked = mirror.state != MirrorStatus::State::offline;
   api::SatelliteStatus report{
-      .state = code_of(mirror.state),
+      .state = static_cast<api::MirrorState>(mirror.state),
       .why_not_in_sync = why_not_in_sync(mirror, connection),
       .needs_operator = !is_linked && remedy_for(connection, mirror).needs_operator,
       .refusal = std::string{satellite::word_of(connection.failure.refusal)},
@@ -293,22 +243,6 @@ void add_mirror_findings(const node::Status& status, const ConnectionStatus& con
                       "the setting ack asks for a second host, but a satellite's writes never "
                       "leave it",
                       "set ack = \"durable\", and restart starlingd"});
-}
-
-std::optional<Finding> upstream_clock_finding(const node::Status& status) {
-  const auto ahead_ms = status.satellite.value().clock_ahead_ms;
-  if (!ahead_ms) return std::nullopt;
-  // The measurement includes the time that a reply takes on a slow link.
-  constexpr std::int64_t close_ms = 60'000;
-  if (std::abs(*ahead_ms) <= close_ms)
-    return Finding{"clock", Level::ok, "this node's time is within a minute of its upstream's"};
-  const bool is_ahead = *ahead_ms > 0;
-  return Finding{
-      "clock", std::abs(*ahead_ms) > core::limits::clock_near_ms ? Level::failure : Level::warning,
-      fmt::format("this node's time is {} {} its upstream's, so {}",
-                  node::span_text(std::abs(*ahead_ms)), is_ahead ? "ahead of" : "behind",
-                  is_ahead ? "keys with a TTL expire early here" : "new writes arrive late"),
-      "run timedatectl status here and on the upstream, and correct whichever date is wrong"};
 }
 
 }

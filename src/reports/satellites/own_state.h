@@ -1,7 +1,6 @@
 #pragma once
 // What a satellite reports about itself: its scope, its link and its data.
 
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -23,8 +22,5 @@ std::string sync_text(const node::Status& status, const satellite::ConnectionSta
 // The topics "upstream", "data" and "scope", and "pairs" if a write has asked for a second host.
 void add_mirror_findings(const node::Status& status, const satellite::ConnectionStatus& connection,
                          std::vector<api::Finding>& findings);
-
-// How this node's time compares with the upstream's. None: this process has not had a reply yet.
-std::optional<api::Finding> upstream_clock_finding(const node::Status& status);
 
 }

@@ -27,47 +27,18 @@ using satellite::Access;
 // The subcommands of STARLING that work on a satellite. All others are refused, so a new one is
 // safe by default. Local keys reach the rescue list if the clock goes back by more than a day.
 constexpr std::string_view subcommands_of_satellites =
-    " ack arriving await backlog check forecast help history join metrics monitor rescue status"
-    " stream tuning verify ";
+    " ack arriving await backlog check diff diffnext forecast help history join metrics monitor"
+    " rescue status stream tuning verify ";
 
-struct MembersOnly {
-  std::string_view subcommands;
-  std::string_view reason;  // Continues "this host is a satellite, ".
-};
-constexpr MembersOnly members_only[] = {
-    {" members survey ",
-     "not a member; run this command on a member. starling status shows this host's upstream"},
-    {" diff diffnext ",
-     "and cannot list differences; starling check waits until it is in sync with its upstream"},
-    {" why ",
-     "and cannot ask the members; run starling why on a member, or starling check to wait until "
-     "this host is in sync"},
-    {" leave ", "not a member; to retire it, run starling satellites remove NAME on a member"},
-    {" meet ",
-     "and connects only to its upstreams; to change them, run starling satellites scopes set on a "
-     "member"},
-    {" adopt freeze thaw ",
-     "and always follows its upstream; starling status shows whether it is in sync"},
-    {" clock ", "and takes its time from its upstream or from NTP; see starling doctor"},
-    {" rotatekey ",
-     "and is known by its key; to replace the key, enrol the host again with an empty data "
-     "directory and an invitation from starling satellites invite"},
-    {" backup ",
-     "so it can download its prefixes again; back up a member instead. To save a local database, "
-     "run starling kv export --db N"},
-    {" conflicts erase past point undo ",
-     "and keeps no history and no conflicts; run this command on a member"},
-    {" maxttl proposettl ",
-     "and its databases cannot have a maximum TTL; give each key a TTL when you write it"},
-};
-
-std::string subcommand_refusal(std::string_view name) {
-  if (is_among(subcommands_of_satellites, name)) return {};
-  const auto* const row = std::ranges::find_if(
-      members_only, [&](const MembersOnly& one) { return is_among(one.subcommands, name); });
-  return fmt::format(
-      "ERR this host is a satellite, {}",
-      row != std::end(members_only) ? row->reason : "not a member; run this command on a member");
+// Continues "this host is a satellite".
+std::string_view advice_instead_of(std::string_view subcommand) {
+  if (subcommand == "leave")
+    return "; to retire it, run starling satellites remove NAME on a member";
+  if (subcommand == "backup") {
+    return ", so it can download its prefixes again; to save a local database, run starling kv "
+           "export --db N";
+  }
+  return "; this command works only on a member, such as the upstream that starling status shows";
 }
 
 // ---- keys ---------------------------------------------------------------------------------------
@@ -94,18 +65,11 @@ class ScopeCheck {
   }
 
  private:
+  // The commands of consumer groups count as writes, except XINFO and XPENDING.
   void need_named_keys(const Command& command) {
-    // XINFO and XPENDING may show the members' groups: `export` and `watch` read whole streams.
-    const bool uses_groups =
-        command.group == "stream" &&
-        (command.name.starts_with("xgroup|") ||
-         is_among(" xack xackdel xautoclaim xclaim xreadgroup ", command.name));
     auto [use, further_use] = key_uses_of(command);
-    for_each_key(command, words_, [&](std::size_t at) {
-      if (uses_groups && is_mirrored(world_.access_to(database_, words_[at])))
-        deny("use consumer groups on", words_[at], database_, "; read it with XREAD");
-      need_key(at, std::exchange(use, further_use), database_);
-    });
+    for_each_key(command, words_,
+                 [&](std::size_t at) { need_key(at, std::exchange(use, further_use), database_); });
   }
 
   // Those that the positions of keys do not express.
@@ -150,23 +114,21 @@ class ScopeCheck {
   void need_listing(core::BytesView prefix) {
     if (scope_ == nullptr) return void(is_loading_ = true);
     is_loading_ = std::ranges::any_of(scope_->read, [&](const core::Bytes& read) {
-      return overlaps(read, prefix) && world_.access_to(database_, read) == Access::loading;
+      const bool overlaps = read.starts_with(prefix) || prefix.starts_with(read);
+      return overlaps && world_.access_to(database_, read) == Access::loading;
     });
   }
 
   // The node waits for the downloads by itself. But keys outside the scope would never arrive.
   void need_some_keys_under(core::BytesView prefix) {
     if (scope_ == nullptr) return void(is_loading_ = true);
-    if (is_local(database_)) return;
-    const auto has_some = [&](const core::Bytes& read) { return overlaps(read, prefix); };
-    if (database_ != scope_->database || std::ranges::none_of(scope_->read, has_some))
+    if (!is_local(database_) && !scope_->reads_some(database_, prefix))
       deny("read", prefix, database_);
   }
 
-  void deny(std::string_view verb, core::BytesView key, core::Space database,
-            std::string_view advice = "") {
+  void deny(std::string_view verb, core::BytesView key, core::Space database) {
     const auto action = fmt::format("{} '{}'", verb, key.substr(0, limits::denied_name_bytes_max));
-    if (database == scope_->database) return deny(action, advice);
+    if (database == scope_->database) return deny(action);
     deny(action, fmt::format("; database {} is not in that scope", database));
   }
   void deny(std::string_view action, std::string_view advice = "") {
@@ -197,12 +159,6 @@ class ScopeCheck {
   bool is_local(core::Space database) const {
     return world_.access_to(database, "") == Access::full;
   }
-  static bool is_mirrored(Access access) {
-    return access == Access::read_only || access == Access::loading;
-  }
-  static bool overlaps(core::BytesView one, core::BytesView other) {
-    return one.starts_with(other) || other.starts_with(one);
-  }
 
   const World& world_;
   const satellite::Scope* const scope_;
@@ -220,8 +176,9 @@ class ScopeCheck {
                                                 core::Space database) {
   constexpr std::string_view container = "starling|";
   if (command.name.starts_with(container)) {
-    auto refusal = subcommand_refusal(command.name.substr(container.size()));
-    if (!refusal.empty()) return refusal;
+    const auto subcommand = command.name.substr(container.size());
+    if (!is_among(subcommands_of_satellites, subcommand))
+      return fmt::format("ERR this host is a satellite{}", advice_instead_of(subcommand));
   }
   return ScopeCheck{world, words, database}.refusal_of(command);
 }

@@ -154,7 +154,7 @@ TEST_CASE("diff takes one member, two members, or --all") {
   CHECK(meaning("diff d") == "diff A=d");
   CHECK(meaning("diff a --prefix p d") == "diff A=a B=d --prefix=p");
   CHECK(meaning("diff --all --stat") == "diff --all --stat");
-  CHECK(mistake({"diff"}).remedy.contains("starling members"));
+  CHECK(meaning("diff") == "diff");  // Only the node knows whether it is a satellite.
   CHECK_FALSE(parse({"diff", "a", "b", "c"}).has_value());
   CHECK_FALSE(parse({"diff", "a", "--all"}).has_value());
 }

@@ -4,20 +4,26 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "core/little_endian.h"
+#include "crdt/stub.h"
 #include "fake_pair.h"
+#include "replica/write/stream.h"
 #include "satellite/limits.h"
+#include "support/guards.h"
 
 namespace starling::node::satellites_test {
 namespace {
 
 using namespace std::chrono_literals;
+using core::Guard;
 using crdt::Type;
 using satellite::Access;
 using satellite::LinkProblem;
@@ -32,6 +38,7 @@ constexpr auto until_purged = 3min;
 NodeOptions options_of_satellite() {
   auto options = FakeHost::options_of(9);
   options.is_satellite = true;
+  options.window = {};  // It makes no stubs.
   options.digest_key = merkle::DigestKey{std::exchange(options.cluster_secret, "its own")}.stored();
   return options;
 }
@@ -77,6 +84,17 @@ void replace(FakeHost& host, const std::string& name, const std::vector<std::str
           })) == "OK");
 }
 
+void increment(FakeHost& host, const std::string& name, std::int64_t amount) {
+  change(host, name, [&](Collection& number) { number.add(crdt::Decimal::from_integer(amount)); });
+}
+
+// Runs the test twice. Returns whether the rule is in force, and so whether its promise must hold.
+bool with_and_without(Guard rule) {
+  SUBCASE("with the rule") {}
+  SUBCASE("without the rule") { core::left_out = rule; }
+  return core::holds(rule);
+}
+
 std::uint64_t in(FakeHost& host, core::Duration duration) {
   return static_cast<std::uint64_t>(host.node.time(host.now).ms + core::ms_of(duration));
 }
@@ -118,6 +136,7 @@ struct Fleet : testing::FakePair {
     shop.start();
     wait(10s);
   }
+  ~Fleet() { core::left_out = Guard::none; }
 
   void connect(FakeHost& office) {
     disconnect();
@@ -139,6 +158,17 @@ struct Fleet : testing::FakePair {
   void lose_log() {
     disconnect();
     ++restarts;
+  }
+
+  // With it go the writes that only it has.
+  void lose_a() { b.deliver(LocalForget{b.make_reply_to(900), "n1", true}); }
+  // Runs once, when a comparison is past the base records.
+  void before_elements(std::function<void()> act) {
+    before_request = [act](const satellite::Request& request) mutable {
+      const auto* const match = std::get_if<satellite::Match>(&request);
+      const bool is_due = match != nullptr && core::is_element(match->ranges.front().begin);
+      if (is_due && act) std::exchange(act, nullptr)();
+    };
   }
 
   void exchange() {
@@ -248,7 +278,7 @@ TEST_CASE_FIXTURE(Fleet, "a satellite downloads its prefixes, and then follows t
 
   b.set("p:1", "new");
   b.del("p:2");
-  change(b, "p:count", [](Collection& number) { number.add(crdt::Decimal::from_integer(5)); });
+  increment(b, "p:count", 5);
   wait(2s);
   CHECK(answer(shop.get("p:1")) == "new");
   CHECK(holds_the_same_records());
@@ -295,10 +325,7 @@ TEST_CASE_FIXTURE(Fleet, "a comparison does not send large values that are equal
 }
 
 TEST_CASE_FIXTURE(Fleet, "a write behind a running comparison comes through the log") {
-  before_request = [this](const satellite::Request& request) {
-    const auto* const match = std::get_if<satellite::Match>(&request);
-    if (match != nullptr && core::is_element(match->ranges.front().begin)) a.set("p:late", "v");
-  };
+  before_elements([this] { a.set("p:late", "v"); });
   catch_up_with(a);
   CHECK(answer(shop.get("p:late")) == "v");
 }
@@ -331,9 +358,15 @@ TEST_CASE_FIXTURE(Fleet, "a member of a replaced set that is in both versions is
   catch_up_with(a);
   SUBCASE("through a comparison") { lose_log(); }
   SUBCASE("through the log") { disconnect(); }
+  SUBCASE("without the rule") {
+    core::left_out = Guard::replacement_held;
+    lose_log();
+  }
   replace(a, "p:set", {"2", "z"});
-  after_reply = [this] { CHECK(members_of(shop, "p:set").contains('z')); };
+  bool was_whole = true;
+  after_reply = [&] { was_whole &= members_of(shop, "p:set").contains('z'); };
   catch_up_with(a);
+  CHECK(was_whole == core::holds(Guard::replacement_held));
   CHECK(members_of(shop, "p:set") == "2z");
 }
 
@@ -368,16 +401,74 @@ TEST_CASE_FIXTURE(Fleet, "deletes that were purged during an absence arrive, wit
   CHECK(deleted == std::set<std::string>{"p:deleted", "p:gone"});
 }
 
+TEST_CASE_FIXTURE(Fleet, "a purged delete arrives although the log has no record of it") {
+  a.set("p:gone", "v");
+  catch_up_with(a);
+  disconnect();
+  bool has_rule = true;
+  SUBCASE("the log names the key") { has_rule = with_and_without(Guard::absent_compared); }
+  SUBCASE("the upstream has restarted") {
+    has_rule = with_and_without(Guard::gap_compared);
+    lose_log();
+  }
+  a.del("p:gone");
+  wait(until_purged, 1s);
+  catch_up_with(a);
+  CHECK(holds_the_same_records() == has_rule);
+}
+
+TEST_CASE_FIXTURE(Fleet, "an element of a deleted set does not return from a member that lags") {
+  const bool has_rule = with_and_without(Guard::removal_after_base);
+  add(a, "p:set", "x");
+  wait(until_purged, 1s);
+  catch_up_with(a);
+  lose_log();
+  partition();
+  before_elements([this] {
+    a.del("p:set");
+    pass(1s);
+  });
+  // The link ends before the log brings the delete.
+  after_reply = [this] {
+    if (sent<satellite::Fetch>() > 0) disconnect();
+  };
+  connect(a);
+  wait(5s);
+  REQUIRE(upstream == nullptr);
+  const auto before_failover = members_of(shop, "p:set");
+
+  after_reply = [] {};
+  catch_up_with(b);
+  CHECK((members_of(shop, "p:set") == before_failover) == has_rule);
+}
+
 TEST_CASE_FIXTURE(Fleet, "an expired set never shows again while its records are removed") {
-  for (const auto* const member : {"x", "y"}) add(a, "p:set", member);
+  bool has_rule = true;
+  bool is_written_again = false;
+  SUBCASE("in several batches") { has_rule = with_and_without(Guard::ttl_leaves_last); }
+  SUBCASE("its elements wait for a later write of the key") {
+    has_rule = with_and_without(Guard::ttl_stays_for_kept);
+    is_written_again = true;
+  }
+  change(a, "p:set", [](Collection& set) {
+    for (std::size_t i = 0; i <= satellite::limits::fetched_keys_max; ++i)
+      set.put(Type::set, {.name = std::to_string(i)});
+  });
   change(a, "p:set", [this](Collection& set) { set.amend(in(a, 30s)); });
   catch_up_with(a);
   lose_log();
   wait(30s + until_purged, 1s);
-  after_reply = [this] { CHECK(members_of(shop, "p:set") == ""); };
+  if (is_written_again) before_elements([this] { a.set("p:set", "v"); });
+  bool was_empty = true;
+  before_request = [&, write = before_request](const satellite::Request& request) {
+    was_empty &= members_of(shop, "p:set").empty();
+    write(request);
+  };
   catch_up_with(a);
-  wait(1s);
-  CHECK(shop.store.records.empty());
+  CHECK(was_empty == has_rule);
+  wait(1min);
+  CHECK(holds_the_same_records());
+  if (!is_written_again) CHECK(shop.store.records.empty());
 }
 
 TEST_CASE_FIXTURE(Fleet, "a TTL that was extended during an absence keeps its key") {
@@ -392,22 +483,114 @@ TEST_CASE_FIXTURE(Fleet, "a TTL that was extended during an absence keeps its ke
   CHECK(members_of(shop, "p:set") == "x");
 }
 
-TEST_CASE_FIXTURE(Fleet, "a member that lags removes no new key, and is compared again later") {
+TEST_CASE_FIXTURE(Fleet, "a key shows again if the members have purged the removal of its TTL") {
+  add(a, "p:set", "x");
+  change(a, "p:set", [this](Collection& set) { set.amend(in(a, 30s)); });
+  catch_up_with(a);
+  lose_log();
+  change(a, "p:set", [](Collection& set) { set.amend(0); });
+  wait(until_purged, 1s);
+  CHECK(members_of(shop, "p:set") == "");
+  catch_up_with(a);
+  CHECK(members_of(shop, "p:set") == "x");
+  CHECK(status().records_removed == 1);
+}
+
+TEST_CASE_FIXTURE(Fleet, "a field stays while the upstream fetches a value that it had dropped") {
+  const bool has_rule = with_and_without(Guard::placeholder_waits);
+  const auto field = core::encode_element(core::encode_key("p:hash"), core::Kind::field, "f");
+  change(a, "p:hash", [this](Collection& hash) {
+    hash.put(Type::hash, {"f", core::Bytes(1000, 'v')});
+    hash.amend(in(a, 10min));
+  });
+  wait(until_purged, 1s);
+  catch_up_with(a);
+  partition();
+  change(b, "p:hash", [](Collection& hash) { hash.amend(0); });
+  wait(90min, 10s);
+  REQUIRE(crdt::is_stub(field, a.store.records.at(field)));
+
+  link();
+  const auto has_placeholder = [&] { return a.store.records.at(field).head.tombstone; };
+  for (int step = 0; step < 1000 && !has_placeholder(); ++step) pass(10ms, 10ms);
+  partition();
+  REQUIRE(has_placeholder());
+  wait(1min);
+  CHECK(shop.store.records.at(field).head.tombstone != has_rule);
+
+  link();
+  wait(1min);
+  CHECK(shop.store.records.at(field) == b.store.records.at(field));
+}
+
+// ---- members that lag or are lost ---------------------------------------------------------------
+
+TEST_CASE_FIXTURE(Fleet, "a member that lags removes no new key") {
+  const bool has_rule = with_and_without(Guard::removal_waits);
   partition();
   a.set("p:new", "v");
   catch_up_with(a);
   catch_up_with(b);
-  CHECK(answer(shop.get("p:new")) == "v");
+  CHECK((answer(shop.get("p:new")) == "v") == has_rule);
+}
 
-  // The satellite's upstream never gets the value, and its log only has the tombstone.
-  a.del("p:new");
-  link();
-  wait(2min);
-  CHECK(answer(shop.get("p:new")) == "(none)");
-  CHECK(status().comparisons == 3);
+TEST_CASE_FIXTURE(Fleet, "a key that was lost with a member goes when the upstream is complete") {
+  const bool has_rule = with_and_without(Guard::kept_compared_again);
+  partition();
+  a.set("p:lost", "v");
+  catch_up_with(a);
+  catch_up_with(b);
+  lose_a();
+  wait(until_purged);
+  CHECK((answer(shop.get("p:lost")) == "(none)") == has_rule);
+}
+
+TEST_CASE_FIXTURE(Fleet, "a busy counter follows the members if a reset was lost with one") {
+  const bool has_rule = with_and_without(Guard::shares_replaced);
+  increment(b, "p:stock", -100);
+  wait(1s);
+  partition();
+  a.del("p:stock");
+  catch_up_with(a);
+  catch_up_with(b);
+  // Until then, it joins the shares, so the counter neither goes back nor stands still.
+  increment(b, "p:stock", -1);
+  wait(2s);
+  CHECK(answer(shop.get("p:stock")) == "-1");
+
+  lose_a();
+  before_request = [this](const auto&) { increment(b, "p:stock", 0); };
+  wait(until_purged);
+  CHECK(answer(b.get("p:stock")) == "-101");
+  CHECK((answer(shop.get("p:stock")) == "-101") == has_rule);
+}
+
+TEST_CASE_FIXTURE(Fleet, "an increment that has crossed a reset arrives through the log") {
+  catch_up_with(a);
+  wait(until_purged);
+  // The two versions of each share have the same stamps, so their order depends on their hashes.
+  const std::vector<std::string> names{"p:1", "p:2", "p:3", "p:4", "p:5", "p:6", "p:7", "p:8"};
+  for (const auto& name : names) increment(b, name, 100);
+  wait(1s);
+  hold();
+  for (const auto& name : names) increment(b, name, 1);
+  wait(1s);
+  for (const auto& name : names) a.del(name);
+  wait(2s);
+  is_held = false;
+  wait(2s);
+  for (const auto& name : names) CHECK(answer(shop.get(name)) == "1");
 }
 
 TEST_CASE_FIXTURE(Fleet, "a member that was rolled back behind a purge is not used") {
+  bool has_rule = true;
+  SUBCASE("the satellite checks the horizon") {
+    has_rule = with_and_without(Guard::upstream_horizon);
+  }
+  SUBCASE("it has forgotten the horizon") {
+    core::left_out = Guard::horizon_is_saved;
+    has_rule = false;
+  }
   a.set("p:gone", "v");
   wait(5s);
   const auto old_disk = b.store;
@@ -424,9 +607,9 @@ TEST_CASE_FIXTURE(Fleet, "a member that was rolled back behind a purge is not us
   wait(30s);
   connect(b);
   wait(1s);
-  CHECK(status().problem == LinkProblem::rolled_back);
-  CHECK(status().state == State::offline);
-  CHECK(answer(shop.get("p:gone")) == "(none)");
+  CHECK((status().problem == LinkProblem::rolled_back) == has_rule);
+  CHECK((status().state == State::offline) == has_rule);
+  CHECK((answer(shop.get("p:gone")) == "(none)") == has_rule);
 }
 
 TEST_CASE_FIXTURE(Fleet, "a record that is unreadable at the upstream is kept") {
@@ -491,6 +674,23 @@ TEST_CASE_FIXTURE(Fleet, "a request outside the scope ends the link without a re
   CHECK(a.node.satellite_links().empty());
 }
 
+TEST_CASE_FIXTURE(Fleet, "a comparison pays for what it reads, even if its replies are small") {
+  for (int i = 0; i < 8; ++i) a.set("p:" + std::to_string(i), std::string(1'000'000, 'v'));
+  a.deliver(SatelliteLinkUp{{++id.value}, std::make_shared<const Scope>(scope)});
+  const satellite::Match heads{.ranges = {core::range_of_prefix("p:")}, .bytes_max = 4096};
+  int replies = 0;
+  a.deliver(SatelliteMessageReceived{id, satellite::Request{heads}});
+  for (int step = 0; step < 100; ++step) {
+    pass(10ms, 10ms);
+    if (std::exchange(a.satellite_messages, {}).empty()) continue;
+    ++replies;
+    a.deliver(SatelliteMessageReceived{id, satellite::Request{heads}});
+  }
+  // Each one is charged a megabyte, and the rate is 4 MiB a second.
+  CHECK(replies >= 3);
+  CHECK(replies <= 6);
+}
+
 // ---- scopes -------------------------------------------------------------------------------------
 
 TEST_CASE_FIXTURE(Fleet, "a satellite gets a new prefix, and erases one that was removed") {
@@ -520,6 +720,44 @@ TEST_CASE_FIXTURE(Fleet, "a satellite gets a new prefix, and erases one that was
   CHECK(answer(shop.get("q:1")) == "v");
 }
 
+TEST_CASE_FIXTURE(Fleet, "a key that is being merged when its prefix leaves the scope is erased") {
+  a.set("p:old", "v");
+  catch_up_with(a);
+  disconnect();
+  restart(shop, options_of_satellite(), shop.store);  // Its cache is now empty.
+  catch_up_with(a);
+  disconnect();
+  shop.store.evicted.insert(core::encode_key("p:old"));
+  shop.answers_fetches = false;
+  a.set("p:old", "w");
+  a.set("p:new", "w");
+  connect(a);
+  wait(2s);
+  REQUIRE_FALSE(shop.unfetched.empty());
+
+  scope.version = {2};
+  scope.read = {"q:"};
+  connect(a);
+  wait(1s);
+  shop.answers_fetches = true;
+  for (auto& fetch : std::exchange(shop.unfetched, {})) shop.fetch_now(fetch);
+  wait(1s);
+  CHECK(shop.store.records.empty());
+}
+
+TEST_CASE_FIXTURE(Fleet, "a stream that leaves the scope leaves no metadata behind") {
+  change(a, "p:stream", [](Collection& key) {
+    replica::Stream{key}.add(std::array<core::Bytes, 2>{"item", "1"});
+  });
+  catch_up_with(a);
+  wait(2s);
+  scope.version = {2};
+  scope.read = {"q:"};
+  catch_up_with(a);
+  wait(5s);
+  CHECK(shop.store.records.empty());
+}
+
 TEST_CASE_FIXTURE(Fleet, "a satellite serves its scope after an offline start") {
   a.set("p:1", "v");
   catch_up_with(a);
@@ -529,6 +767,130 @@ TEST_CASE_FIXTURE(Fleet, "a satellite serves its scope after an offline start") 
   CHECK(shop.node.mirror()->access_to(0, "p:1") == Access::read_only);
   CHECK(answer(shop.get("p:1")) == "v");
   CHECK(status().data_age >= 1min);
+}
+
+// ---- diffs --------------------------------------------------------------------------------------
+
+struct DiffingFleet : Fleet {
+  using Kinds = std::map<core::Bytes, diff::Kind>;
+  std::uint64_t ticket = 1'000'000;
+
+  void begin_diff(diff::Query query = {}) {
+    shop.deliver(LocalCompare{shop.make_reply_to(++ticket), "upstream", std::move(query)});
+  }
+  // Runs `each_step` while it waits for the result, which must fit into one page.
+  diff::Page end_diff(const std::function<void()>& each_step = [] {}) {
+    for (int step = 0; step < 3000 && !shop.reply_to(ticket); ++step) {
+      each_step();
+      wait(10ms, 10ms);
+    }
+    const auto page = std::get<diff::Page>(shop.reply_to(ticket).value());
+    REQUIRE(page.summary.has_value());
+    return page;
+  }
+  diff::Page run_diff(diff::Query query = {}) {
+    begin_diff(std::move(query));
+    return end_diff();
+  }
+  Kinds differences(diff::Query query = {}) {
+    const auto page = run_diff(std::move(query));
+    CHECK(page.summary->failure == "");
+    Kinds kinds;
+    for (const auto& entry : page.entries) kinds.emplace(*core::decode_key(entry.key), entry.kind);
+    return kinds;
+  }
+};
+
+TEST_CASE_FIXTURE(DiffingFleet, "a diff of an equal satellite is quick, and reads no large value") {
+  scope.read = {"p:", "q:", "r:"};
+  for (int i = 0; i < 2000; ++i) a.set("p:" + std::to_string(i), "v");
+  a.set("q:large", std::string(100'000, 'v'));
+  a.set("secret", "v");
+  catch_up_with(a);
+  change(shop, "cache", [](Collection& set) { set.put(Type::set, {.name = "x"}); }, local);
+  wait(5s);
+  value_bytes_received = 0;
+  const auto began = shop.now.instant;
+  CHECK(differences().empty());
+  CHECK(shop.now.instant - began < 2s);
+  CHECK(value_bytes_received < 1000);
+  CHECK(a.dropped_satellite_links.empty());
+}
+
+TEST_CASE_FIXTURE(DiffingFleet, "a diff shows how a satellite differs, and changes nothing") {
+  using enum diff::Kind;
+  a.set("p:same", "v");
+  a.set("p:large", std::string(300'000, 'o'));
+  add(a, "p:set", "x");
+  catch_up_with(a);
+  wait(2s);
+  // The satellite keeps a key that b has not received, and has no space for the later writes.
+  partition();
+  a.set("p:kept", "v");
+  wait(2s);
+  catch_up_with(b);
+  shop.deliver(DiskMeasured{1 << 20, 1 << 30});
+  b.set("p:new", "v");
+  b.set("p:large", std::string(400'000, 'n'));
+  add(b, "p:set", "y");
+  wait(15s);
+  const auto ours = shop.store.records;
+  const auto theirs = b.store.records;
+
+  CHECK(differences() ==
+        Kinds{{"p:kept", only_a}, {"p:large", value}, {"p:new", only_b}, {"p:set", value}});
+  CHECK(differences({.filters = {{"p"}, {"p:l", true}, {"p:s", true}}}) ==
+        Kinds{{"p:kept", only_a}, {"p:new", only_b}});
+  const auto large = run_diff({.filters = {{"p:large"}}, .has_values = true}).entries.at(0);
+  CHECK(large.winner == diff::Winner::b);
+  CHECK(large.a.bytes == 300'000);
+  CHECK(large.b.bytes == 400'000);
+  CHECK(large.b.value.starts_with("nnn"));
+  CHECK(shop.store.records == ours);
+  CHECK(b.store.records == theirs);
+  CHECK(b.dropped_satellite_links.empty());
+}
+
+TEST_CASE_FIXTURE(DiffingFleet, "writes keep arriving during a diff, and count as in flight") {
+  catch_up_with(a);
+  begin_diff();
+  int writes = 0;
+  const auto page = end_diff([&] {
+    a.set("p:busy", std::to_string(++writes));
+    replace(a, "p:set", {std::to_string(writes)});
+  });
+  CHECK(page.summary->is_equal());
+  CHECK(page.summary->in_flight > 0);
+  wait(3s);
+  CHECK(holds_the_same_records());
+}
+
+TEST_CASE_FIXTURE(DiffingFleet, "dead records that only the members have purged do not differ") {
+  catch_up_with(a);
+  for (int i = 0; i < 12; ++i) {
+    a.set("p:" + std::to_string(i), "v");
+    a.del("p:" + std::to_string(i));
+    add(a, "p:set" + std::to_string(i), "x");
+    change(a, "p:set" + std::to_string(i), [this](Collection& set) { set.amend(in(a, 5s)); });
+    wait(20s);
+    CHECK(differences().empty());
+  }
+  CHECK_FALSE(holds_the_same_records());
+}
+
+TEST_CASE_FIXTURE(DiffingFleet, "a diff refuses other keys, and fails without a link") {
+  CHECK(run_diff().summary->failure == "this satellite has no link to an upstream");
+  catch_up_with(a);
+  CHECK(run_diff({.filters = {{"p:"}, {"secret"}}}).summary->failure ==
+        "the scope shops has no keys under 'secret'");
+  CHECK(run_diff({.database = local}).summary->failure ==
+        "the scope shops mirrors no keys of database 1");
+
+  begin_diff();
+  connect(b);
+  CHECK(end_diff().summary->failure == "the link to the upstream was lost");
+  wait(5s);
+  CHECK(differences().empty());
 }
 
 // ---- the satellite's own node -------------------------------------------------------------------
@@ -563,6 +925,26 @@ TEST_CASE_FIXTURE(Fleet, "an offline satellite purges its own dead keys, but no 
   CHECK(shop.store.records == mirrored);
 }
 
+TEST_CASE_FIXTURE(Fleet, "a local key that expires before it reaches the disk is purged whole") {
+  catch_up_with(a);
+  disconnect();
+  // The first write is in the batch that stalls, and the second stays in the open one.
+  shop.accepts_batches = false;
+  for (const auto* const name : {"first", "second"}) {
+    const auto key = core::encode_key(name, local);
+    shop.call({key}, true, [key](RecordAccess& records) {
+      records.collection(key).put(Type::set, {.name = "x"});
+      records.amend(key, records.now_ms() + 1000);
+      return core::Bytes{};
+    });
+  }
+  shop.pass(1h);
+  shop.accepts_batches = true;
+  shop.write_now(shop.stalled.front());
+  wait(1min);
+  CHECK(shop.store.records.empty());
+}
+
 TEST_CASE_FIXTURE(Fleet, "a satellite without a time source takes its upstream's date") {
   restart(shop, options_of_satellite(), shop.store);
   for (auto* const office : {&a, &b}) office->now.wall.ms += core::ms_of(1000h);
@@ -571,6 +953,44 @@ TEST_CASE_FIXTURE(Fleet, "a satellite without a time source takes its upstream's
   catch_up_with(a);
   CHECK(answer(shop.get("p:1")) == "v");
   CHECK(std::abs(status().clock_ahead_ms.value()) < 1000);
+}
+
+TEST_CASE_FIXTURE(Fleet, "a satellite does not follow a member whose clock has jumped ahead") {
+  catch_up_with(a);
+  a.now.wall.ms += core::ms_of(23h);
+  for (int second = 0; second < 20; ++second) {
+    a.set("p:1", std::to_string(second));
+    wait(1s);
+    connect(a);
+  }
+  catch_up_with(b);
+  CHECK(std::abs(status().clock_ahead_ms.value()) < 1000);
+}
+
+TEST_CASE_FIXTURE(Fleet,
+                  "a satellite that has written while ahead is not in sync until that ends") {
+  const auto awaits = [this] {
+    shop.deliver(LocalAwait{shop.make_reply_to(++shop.tickets), core::range_of_prefix("p:")});
+    return !shop.reply_to(shop.tickets);
+  };
+  catch_up_with(a);
+  disconnect();
+  shop.now.wall.ms += core::ms_of(5min);
+  wait(1s);
+  change(shop, "session", [](Collection& set) { set.put(Type::set, {.name = "x"}); }, local);
+  shop.now.wall.ms -= core::ms_of(5min);
+  shop.deliver(WallClockChecked{.is_synchronised = true});
+  a.set("p:1", "v");
+  connect(a);
+  wait(5s);
+  CHECK(answer(shop.get("p:1")) == "v");
+  CHECK(status().shortfall == satellite::Shortfall::clock_ahead);
+  CHECK_FALSE(a.node.satellite_links().front().is_in_sync);
+  CHECK(awaits());
+
+  wait(7min);
+  CHECK(status().state == State::in_sync);
+  CHECK_FALSE(awaits());
 }
 
 TEST_CASE_FIXTURE(Fleet, "AWAIT waits for the first download, and then for one poll at most") {

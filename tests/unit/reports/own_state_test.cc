@@ -10,6 +10,7 @@
 #include "api/json.h"
 #include "reports/findings.h"
 #include "reports/json.h"
+#include "reports/monitor_json.h"
 
 namespace starling::reports::own_state_test {
 namespace {
@@ -59,7 +60,7 @@ TEST_CASE("a healthy satellite has only good findings, and none about members") 
     CHECK_MESSAGE(finding.level == Level::ok, finding.text);
     topics.insert(finding.topic);
   }
-  CHECK(topics == std::set<std::string>{"node", "upstream", "data", "scope", "clock", "memory",
+  CHECK(topics == std::set<std::string>{"node", "upstream", "data", "scope", "memory",
                                         "certificate", "integrity"});
   CHECK(about("data", in_sync()).text == "in sync with office");
 }
@@ -98,18 +99,17 @@ TEST_CASE("a refusal that cannot end by itself fails immediately") {
   CHECK(about("upstream", offline(ConnectionFailure::Kind::refused, busy)).level == Level::warning);
 }
 
-TEST_CASE("each reason for dropping an upstream, and each shortfall, has its advice") {
+TEST_CASE("each problem that the upstream cannot diagnose, and each shortfall, has its advice") {
   std::set<std::string> advice;
   using enum satellite::LinkProblem;
-  for (const auto problem :
-       {behind, frozen, clock_off, rolled_back, older_scope, local_database, protocol}) {
+  for (const auto problem : {frozen, older_scope, local_database}) {
     auto from = offline(ConnectionFailure::Kind::dropped);
     from.node.satellite->problem = problem;
     CHECK(advice.insert(about("upstream", from).fix).second);
   }
   using satellite::Shortfall;
   for (const auto shortfall : {Shortfall::disk_full, Shortfall::early_records, Shortfall::refused,
-                               Shortfall::unconfirmed_deletes}) {
+                               Shortfall::unconfirmed_deletes, Shortfall::clock_ahead}) {
     auto from = in_sync();
     from.node.satellite->state = State::incomplete;
     from.node.satellite->shortfall = shortfall;
@@ -119,21 +119,14 @@ TEST_CASE("each reason for dropping an upstream, and each shortfall, has its adv
   CHECK_FALSE(advice.contains(""));
 }
 
-TEST_CASE("a satellite that is over ten minutes ahead of its upstream fails") {
-  auto from = in_sync();
-  from.node.satellite->clock_ahead_ms = 5 * 60'000;
-  CHECK(about("clock", from).level == Level::warning);
-  from.node.satellite->clock_ahead_ms = 11 * 60'000;
-  from.node.date_lead_ms = 11 * 60'000;
-  CHECK(about("clock", from).level == Level::failure);
-  CHECK(about("clock", from).text.contains("11 min ahead of"));
-}
-
-TEST_CASE("the findings name the prefixes that are still loading") {
+TEST_CASE("the reports that anyone may read name no prefixes") {
   auto from = in_sync();
   from.node.satellite->loading = {"to:s17:"};
   CHECK(about("scope", from).level == Level::warning);
-  CHECK(about("scope", from).text.contains("'to:s17:'"));
+  CHECK(status_json(from).contains("to:s17:"));
+  CHECK(monitor_json(from, {}, {}).contains("to:s17:"));
+  CHECK_FALSE(status_json(from, /*is_public=*/true).contains("to:s17:"));
+  CHECK_FALSE(monitor_json(from, {}, {}, KeyNames::hidden).contains("to:s17:"));
 }
 
 TEST_CASE("only the status of a satellite has fields about an upstream") {

@@ -83,10 +83,9 @@ TEST_CASE("a satellite checks the keys that options and other databases bring in
 
 TEST_CASE("consumer groups work only in local databases") {
   Shop shop;
-  const auto no_groups = cannot("use consumer groups on 'price:log'") + "; read it with XREAD";
   for (const auto* const line : {"XGROUP CREATE price:log g $", "XACK price:log g 1-0",
                                  "XREADGROUP GROUP g c STREAMS price:log >"}) {
-    CHECK(shop.refusal(line) == no_groups);
+    CHECK(shop.refusal(line) == cannot("write 'price:log'"));
     CHECK(shop.refusal(line, 1).empty());
   }
   CHECK(shop.refusal("XREAD STREAMS price:log 0").empty());
@@ -181,9 +180,8 @@ TEST_CASE("a satellite never promises a second copy of a write") {
 
 TEST_CASE("a satellite refuses the commands of members, and says what to run instead") {
   Shop shop;
-  CHECK(shop.ask("STARLING INVITE") ==
-        "-ERR this host is a satellite, not a member; run this command on a member\r\n");
-  CHECK(shop.ask("STARLING DIFF office").contains("starling check"));
+  CHECK(shop.ask("STARLING INVITE").contains("satellite; this command works only on a member"));
+  CHECK(shop.refusal("STARLING DIFF upstream").empty());
   CHECK(shop.ask("STARLING BACKUP").contains("starling kv export --db N"));
   for (const auto& command : subcommands_of(*find_command("starling"))) {
     CAPTURE(command.name);

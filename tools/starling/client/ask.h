@@ -52,6 +52,10 @@ api::Json filter_rows(const api::Json& rows, Predicate is_kept) {
 // Node time in milliseconds since 1970. It can be ahead of the wall clock.
 Outcome<std::uint64_t> ask_node_time(Client& client);
 
+// Fails if the node is a satellite that can never hold a key with this prefix. An empty result
+// would look like the cluster's answer.
+Outcome<void> require_in_scope(Client& client, std::uint64_t database, const std::string& prefix);
+
 // Asks the node why it replied LOADING. Returns `failed` unchanged if the node no longer says.
 Failure with_loading_reason(Failure failed, const Access& access);
 

@@ -263,10 +263,12 @@ Outcome<std::optional<Reply>> Client::receive_within(Milliseconds timeout,
 
 std::unexpected<Failure> Client::broken() const {
   const bool may_want_tls = access_.address.socket.empty() && access_.certificate_file.empty();
-  return failure(
-      fmt::format("the connection to {} was lost: {}", access_.address.to_text(), context_->errstr),
-      may_want_tls ? "--cacert FILE, if that address requires TLS"
-                   : "starling status   (shows whether the node is still running)");
+  return std::unexpected(Failure{
+      .what = fmt::format("the connection to {} was lost: {}", access_.address.to_text(),
+                          context_->errstr),
+      .remedy = may_want_tls ? "--cacert FILE, if that address requires TLS"
+                             : "starling status   (shows whether the node is still running)",
+      .is_disconnected = true});
 }
 
 Outcome<Reply> ask(const Access& access, const std::vector<std::string>& words) {
@@ -316,6 +318,10 @@ Failure failure_of_error(const std::string& error) {
     return {"the node rejected the password", "check --user and the contents of --password-file"};
   if (starts("NOPERM User "))
     return {"the node replied: " + text, "another --user, or the unix socket: --addr PATH"};
+  if (starts("ERR this host is a satellite; this command works only on a member")) {
+    return {"this host is a satellite, and this command works only on a member",
+            "starling status   (shows the member that is its upstream)"};
+  }
   // Release 0.4 gives the reason in its reply.
   if (starts("LOADING starling ")) return {"not ready: " + text.substr(8), "starling status"};
   if (starts("LOADING ")) {

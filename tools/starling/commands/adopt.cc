@@ -56,6 +56,10 @@ Outcome<Exit> run(const Adopt& command, Context context) {
   auto client = STARLING_TRY(Client::connect(context.access));
   const auto status = STARLING_TRY(call<api::Status>(client, {"STARLING", "STATUS"}));
   auto& output = context.output;
+  if (status.satellite) {
+    return failure("this host is a satellite, and only a member's data can be adopted",
+                   "starling doctor");
+  }
   bool was_behind = false;
   if (!status.current || status.restored || status.in_first_sync) {
     output.note(warning_of(status));

@@ -211,21 +211,37 @@ void report_upstream(const api::SatelliteStatus& satellite, bool is_confirmed, M
   output.next("starling doctor");
 }
 
+Outcome<api::SatelliteStatus> look_at_satellite(Client& client) {
+  // While somebody asks, the upstream replies even if nothing has changed.
+  STARLING_TRY(client.ask({"STARLING", "CHECK"}));
+  const auto status = STARLING_TRY(call<api::Status>(client, {"STARLING", "STATUS"}));
+  return status.satellite.value_or(api::SatelliteStatus{});
+}
+
 // The upstream's first reply may have been on its way before this command began. The satellite asks
 // for the second one only after that, so it covers all writes that the upstream had by then.
-Outcome<Exit> await_upstream(const Check& command, Client& client, Output& output) {
+Outcome<Exit> await_upstream(const Check& command, Client& client, Context context) {
+  auto& output = context.output;
   const auto start = Clock::now();
   std::int64_t last_age_ms = 0;
   for (int replies = 0;;) {
-    // While somebody asks, the upstream replies even if nothing has changed.
-    STARLING_TRY(client.ask({"STARLING", "CHECK"}));
-    const auto status = STARLING_TRY(call<api::Status>(client, {"STARLING", "STATUS"}));
-    const auto satellite = status.satellite.value_or(api::SatelliteStatus{});
+    const auto looked = look_at_satellite(client);
+    const auto took = std::chrono::duration_cast<Milliseconds>(Clock::now() - start);
+    // A satellite restarts itself when its upstream has a new digest key, as after a restore.
+    if (!looked && looked.error().is_disconnected && took < command.within) {
+      output.progress(fmt::format("waiting for {}: the node is restarting", took_text(took)));
+      std::this_thread::sleep_for(between_looks);
+      if (auto again = Client::connect(context.access)) client = *std::move(again);
+      replies = 0;
+      last_age_ms = 0;
+      continue;
+    }
+    if (!looked) return std::unexpected(looked.error());
+    const auto& satellite = *looked;
     // Only a reply that leaves nothing to fetch makes the data younger.
     const auto age_ms = satellite.data_age_ms.value_or(INT64_MAX);
     if (age_ms < last_age_ms) ++replies;
     last_age_ms = age_ms;
-    const auto took = std::chrono::duration_cast<Milliseconds>(Clock::now() - start);
     const bool is_confirmed = replies >= 2 && satellite.is_in_sync();
     if (is_confirmed || satellite.needs_operator || took >= command.within) {
       output.end_progress();
@@ -290,7 +306,11 @@ std::vector<Verdict::Doubt> upgrade_blockers(const Upgrade& command, const Check
 Outcome<Exit> run(const Check& command, Context context) {
   auto client = STARLING_TRY(Client::connect(context.access));
   const auto status = STARLING_TRY(call<api::Status>(client, {"STARLING", "STATUS"}));
-  if (status.satellite) return await_upstream(command, client, context.output);
+  if (status.satellite && command.is_whole_roster) {
+    return failure("this host is a satellite, and can check only its upstream, not --all members",
+                   "starling check");
+  }
+  if (status.satellite) return await_upstream(command, client, context);
   const auto checked = STARLING_TRY(await_equality(command, client, status, context));
   if (context.output.is_json()) {
     report_json(checked.verdict, checked.took, context.output);

@@ -10,6 +10,7 @@
 #include "api/keys.h"
 #include "api/legacy.h"
 #include "api/status.h"
+#include "tools/starling/client/ask.h"
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/commands/outside_diff.h"
@@ -19,10 +20,11 @@
 namespace starling::cli {
 namespace {
 
-// The two members to compare.
+// The two members to compare, or a satellite and its upstream.
 struct Pair {
   const Member& a;
   const Member& b;
+  bool is_on_satellite = false;
 };
 
 Outcome<const Member*> member_called(const Roster& roster, const std::string& side) {
@@ -112,6 +114,8 @@ DiffEnd reported_end(const api::DiffSummary& summary, const Pair& pair) {
         api::code_or_legacy(summary.failure_code, why) == api::Reason::no_link
             ? "starling members   (the member may be stopped, unreachable, or over two hops away)"
             : "the same command again, then starling status"};
+    if (pair.is_on_satellite)
+      end.failure->remedy = "starling status   (shows the scope and the upstream)";
   }
   return end;
 }
@@ -179,26 +183,44 @@ Outcome<std::vector<Pair>> pairs_of(const Diff& command, const Roster& roster) {
   return pairs;
 }
 
-// A satellite knows no members, but its keys can be compared with a server or a file.
-Outcome<Exit> compare_satellite(const Diff& command, const api::Status& status, Context context) {
-  Roster alone;
-  alone.members.push_back({.id = status.id, .name = status.name, .self = true});
-  if (has_outside_side(command, alone)) return run_outside_diff(command, alone, context);
-  return failure("this host is a satellite, and cannot list how it differs from a member",
-                 "starling check   (waits until it is in sync with its upstream)");
+// A satellite knows no members, and its node calls the other side "upstream".
+Roster roster_of_satellite(const api::Status& status) {
+  const auto& satellite = *status.satellite;
+  Roster roster;
+  roster.members.push_back({.name = status.name, .self = true});
+  roster.members.push_back({.id = "upstream",
+                            .name = satellite.upstream.value_or("upstream"),
+                            .address = satellite.upstream_address});
+  return roster;
+}
+
+Outcome<Exit> compare_with_upstream(const Diff& command, const Roster& roster, Context context) {
+  const Pair pair{.a = roster.members.front(), .b = roster.members.back(), .is_on_satellite = true};
+  const auto& sides = command.sides;
+  if (sides.size() > 1 || (sides.size() == 1 && !pair.b.is_called(sides.front()))) {
+    return failure("this host is a satellite, and can be compared only with its present upstream",
+                   "starling diff");
+  }
+  return compare_members(command, pair, context);
 }
 
 Outcome<Exit> run(const Diff& command, Context context) {
   auto client = STARLING_TRY(Client::connect(context.access));
   // A user without the permission for STATUS may still compare members.
   const auto status = call<api::Status>(client, {"STARLING", "STATUS"});
-  if (status && status->satellite) return compare_satellite(command, *status, context);
-  const auto roster = STARLING_TRY(ask_roster(client));
+  const bool is_satellite = status && status->satellite;
+  const auto roster = STARLING_TRY(is_satellite ? Outcome<Roster>{roster_of_satellite(*status)}
+                                                : ask_roster(client));
   if (has_outside_side(command, roster)) return run_outside_diff(command, roster, context);
   if (command.ttl_tolerance) {
     return failure(
         "--ttl-tolerance applies only to a server, file or backup; members are compared exactly",
         "the same command without it");
+  }
+  if (is_satellite) return compare_with_upstream(command, roster, context);
+  if (command.sides.empty() && !command.is_with_all) {
+    return failure("diff: name a member to compare with, or pass --all",
+                   "starling members, then starling diff NAME");
   }
   const auto pairs = STARLING_TRY(pairs_of(command, roster));
 
@@ -220,6 +242,7 @@ Command declare_diff() {
   starling diff redis://10.0.0.9:6379   # Redis, Valkey or a node of another cluster
   starling diff ./keys.resp             # an export file, or - for standard input
   starling diff /var/backups/monday     # a backup directory
+  starling diff                         # on a satellite: compare its scope with its upstream
 
 Each row starts with a sign, and says which side will win the repair or that both will be merged:
   <  only on A      -  deleted on one side        t  only the TTL differs
@@ -255,11 +278,6 @@ Exits with 0 if the data is the same, 1 if it differs, and 2 if the result is in
               "How much TTLs may differ from a server, file or backup (default: 5s)");
   command.add("--source-cacert FILE", options.certificate_file,
               "Certificates to trust for rediss://");
-  command.prepare = [&options](Invocation&) -> Outcome<void> {
-    if (!options.sides.empty() || options.is_with_all) return {};
-    return failure("diff: name a member to compare with, or pass --all",
-                   "starling members, then starling diff NAME");
-  };
   return command;
 }
 

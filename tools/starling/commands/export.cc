@@ -16,6 +16,8 @@
 #include <functional>
 #include <utility>
 
+#include "api/status.h"
+#include "tools/starling/client/ask.h"
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/client/past.h"
 #include "tools/starling/client/roster.h"
@@ -285,6 +287,10 @@ Outcome<Exit> run(const Export& command, Context context) {
   }
   auto client = STARLING_TRY(Client::connect(context.access));
   warn_of_lead(client, output);
+  if (const auto status = call<api::Status>(client, {"STARLING", "STATUS"});
+      status && status->satellite)
+    output.note(
+        "this host is a satellite, so the export has only its scope and its local databases");
   NewFile file{command.file};
   if (is_to_stdout) {
     restrict_output_file();

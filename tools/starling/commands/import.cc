@@ -14,6 +14,8 @@
 #include <utility>
 
 #include "api/legacy.h"
+#include "api/status.h"
+#include "tools/starling/client/ask.h"
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/client/key_updater.h"
 #include "tools/starling/client/redis_source.h"
@@ -463,7 +465,10 @@ class Importer {
   }
 
   static Failure refusal_of(const std::string& key, const std::string& error) {
-    return {"cannot write " + escaped(key) + ": " + failure_of_error(error).what,
+    const auto what = "cannot write " + escaped(key) + ": " + failure_of_error(error).what;
+    if (error.contains("NOPERM this satellite"))
+      return {what, "the same command on a member; a satellite imports only into local databases"};
+    return {what,
             "starling status, then repeat the command, which is safe (add --overwrite when "
             "importing from a server)"};
   }
@@ -653,6 +658,9 @@ Outcome<Exit> run(const Import& command, Context context) {
   const auto file = STARLING_TRY(is_server ? Outcome<InputFile>{} : InputFile::open(command.file));
   auto client = STARLING_TRY(Client::connect(context.access));
   STARLING_TRY(client.ask({"STARLING", "ACK", "durable"}));
+  const auto status = call<api::Status>(client, {"STARLING", "STATUS"});
+  // What a satellite imports stays on that host, so the advice about replication does not apply.
+  const bool is_replicated = !status || !status->satellite;
   // The clock of a server may differ from that of the node.
   Importer importer{command, is_server ? TtlForm::relative : TtlForm::absolute, std::move(client),
                     output};
@@ -661,11 +669,11 @@ Outcome<Exit> run(const Import& command, Context context) {
   output.line(output.is_json() ? json_of(importer.totals(), done.has_value())
                                : text_of(importer.totals()));
   output.flush();
-  if (done && command.overwrites && !command.rewrites)
+  if (done && is_replicated && command.overwrites && !command.rewrites)
     output.note(
         "only differences were written. Skipped keys and elements do not override writes that this "
         "node has not received yet; --rewrite writes everything");
-  if (importer.totals().has_lists)
+  if (is_replicated && importer.totals().has_lists)
     output.note(
         "if you use lists as job queues, set [queues] allow_pops on the one host that runs the "
         "workers");
@@ -683,7 +691,7 @@ Outcome<Exit> run(const Import& command, Context context) {
   const auto comparison = is_server || (file.is_regular() && command.file != "-")
                               ? outside_diff_command(command.file, command.certificate_file)
                               : "… | starling diff -";
-  output.next(comparison + "        starling check --within 30s");
+  output.next(is_replicated ? comparison + "        starling check --within 30s" : comparison);
   return importer.totals().left_out == 0 ? Exit::yes : Exit::no;
 }
 

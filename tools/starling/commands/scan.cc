@@ -1,5 +1,6 @@
 // scan: lists keys.
 
+#include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/json.h"
 #include "tools/starling/format/text.h"
@@ -24,6 +25,7 @@ void show_key(const std::string& key, Output& output) {
 
 Outcome<Exit> run(const Scan& command, Context context) {
   auto client = STARLING_TRY(Client::connect(context.access));
+  STARLING_TRY(require_in_scope(client, context.access.database.value_or(0), command.prefix));
   std::size_t left = command.keys_max.value_or(SIZE_MAX);
   std::string cursor = "0";
   do {

@@ -27,7 +27,6 @@
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/files.h"
-#include "tools/starling/format/satellite_view.h"
 #include "tools/starling/format/text.h"
 #include "tools/starling/format/watched.h"
 
@@ -239,15 +238,10 @@ class Watcher {
 
   // A satellite would never report a key outside its scope.
   Outcome<void> check_scope(Client& data) {
-    const auto status = call<api::Status>(data, {"STARLING", "STATUS"});
-    if (!status || !status->satellite) return {};
-    if (holds_keys_under(*status->satellite, access_.database.value_or(0), command_.prefix))
-      return {};
+    auto checked = require_in_scope(data, access_.database.value_or(0), command_.prefix);
     // Waiting for a first download does not make this a passing error.
-    has_begun_ &= !is_first_look_;
-    return failure("this satellite holds no keys with the prefix '" + escaped(command_.prefix) +
-                       "' in this database; it has the scope " + scope_text(*status->satellite),
-                   "starling watch PREFIX, with a prefix of that scope");
+    if (!checked) has_begun_ &= !is_first_look_;
+    return checked;
   }
 
   // Keys, and how often each has got another value or none. Empty: it is time to try a command

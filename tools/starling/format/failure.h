@@ -14,6 +14,7 @@ struct Failure {
   std::string remedy;  // A command to run or something to check; may be empty.
   // The node replied LOADING, which does not say why: see with_loading_reason().
   bool is_loading = false;
+  bool is_disconnected = false;  // The connection to the node was lost.
 };
 
 template <typename T>
