@@ -137,6 +137,19 @@ enum class Guard : std::uint8_t {
   silence_ends_wait,   // or when the writer has been silent for long.
   trim_leaves_floor,   // A trim never writes the base record.
 
+  // ---- downloads of satellites
+  removal_waits,        // A record is removed only if the upstream is complete up to it.
+  removal_after_base,   // An element stays until the base record that has ended it arrives.
+  placeholder_waits,    // A field stays while the upstream fetches the value of its placeholder.
+  ttl_leaves_last,      // A TTL record is removed after its key's elements,
+  ttl_stays_for_kept,   // and only if none of them was kept.
+  upstream_horizon,     // The upstream must be complete up to the highest horizon seen,
+  horizon_is_saved,     // which survives a restart.
+  kept_compared_again,  // A record that was kept, or has won a merge, causes another comparison.
+  gap_compared,         // So does a gap in the change log,
+  absent_compared,      // and a logged record that is absent.
+  shares_replaced,      // The shares of an upstream that is complete are not joined.
+
   // ---- within one node
   value_hash,  // A record whose value does not match its hash counts as missing.
   last_of_them,

@@ -58,6 +58,8 @@ class ChangeLog {
   // Records may have left the store without a successor. Every topic gets a gap.
   void clear();
 
+  // Whether a satellite is linked, or could still resume here.
+  bool has_topics() const { return !topics_.empty(); }
   // The position of the newest change; never zero.
   LogPosition end() const { return end_; }
   // All writes of this node up to here are in the log, or precede its topics.

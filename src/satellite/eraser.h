@@ -9,6 +9,11 @@
 
 namespace starling::satellite {
 
+// Calls `done` once these records, their base records and their keys' metadata are pinned, as
+// replica::Storage::discard() requires.
+void when_discardable(replica::Storage& storage, std::vector<core::Bytes> keys,
+                      std::move_only_function<void()> done, ports::Want want = ports::Want::heads);
+
 class Eraser {
  public:
   struct Callbacks {

@@ -5,17 +5,20 @@
 #include <ranges>
 #include <utility>
 
+#include "core/guards.h"
 #include "core/key.h"
-#include "crdt/key_metadata.h"
 #include "satellite/comparison.h"
+#include "satellite/eraser.h"
 #include "satellite/limits.h"
 #include "stability/replacement.h"
 
 namespace starling::satellite {
 namespace {
 
-// A satellite's horizon is always zero, so these terms accept every record.
-constexpr stability::RepairTerms terms_of_upstream{.is_peer_current = true};
+// Otherwise the upstream may simply not have received the record yet.
+bool is_removable(const core::RecordHead& ours, core::Hlc removable_up_to) {
+  return core::meets(core::Guard::removal_waits, ours.made().hlc <= removable_up_to);
+}
 
 // The join of two versions of a share has the stamps of the later one, so only those can tell
 // whether the upstream has something new.
@@ -59,12 +62,13 @@ void Intake::add(diff::Delta delta) {
     if (held != outer_->by_base.end() && is_ended_by(held->second.replaced_up_to, key, *ours))
       return;
   }
-  if (!delta.b && ours->made().hlc > download_.removable_up_to) return keep(key, *ours);
+  if (!delta.b && !is_removable(*ours, download_.removable_up_to)) return keep(key, *ours);
   to_fetch_.push_back({std::move(key), ours});
 }
 
 void Intake::add(ports::KeyedRecord record, bool has_elements) {
-  if (has_elements || !stability::is_replacement(record.key, record.record.head))
+  if (core::meets(core::Guard::replacement_held, has_elements) ||
+      !stability::is_replacement(record.key, record.record.head))
     return to_merge_.push_back(std::move(record));
   held_.by_base[record.key].replaced_up_to = record.record.head.stamp;
   held_replacements_.push_back(std::move(record));
@@ -77,7 +81,8 @@ void Intake::add(Removal removal) {
   const auto& records = storage_.records;
   const bool may_hide_some =
       records.metadata_filter().may_have(base) || !records.siblings().of(base).empty();
-  if (!is_guard(removal.key) || !may_hide_some) return to_remove_.push_back(std::move(removal));
+  if (!is_guard(removal.key) || core::meets(core::Guard::ttl_leaves_last, !may_hide_some))
+    return to_remove_.push_back(std::move(removal));
   if (outer_ != nullptr) return;
   held_.by_base.try_emplace(core::Bytes{base});
   held_removals_.push_back(std::move(removal));
@@ -88,9 +93,7 @@ bool Intake::advance() {
     if (!to_merge_.empty()) {
       merge();
     } else if (!to_remove_.empty()) {
-      // A field's shares sort after it, and must not outlast it.
-      std::ranges::reverse(to_remove_);
-      remove(std::exchange(to_remove_, {}), ports::Want::heads);
+      remove();
     } else if (!to_fetch_.empty()) {
       fetch();
     } else if (held_.by_base.empty()) {
@@ -108,8 +111,17 @@ bool Intake::advance() {
 
 void Intake::merge() {
   is_waiting_ = true;
-  download_.replica.merger.merge(std::exchange(to_merge_, {}), terms_of_upstream,
-                                 lifetime_.guard(std::bind_front(&Intake::on_merged, this)));
+  // A satellite's horizon is always zero, so these terms accept every record.
+  const stability::RepairTerms terms{.is_peer_current = true,
+                                     .replaces_shares = download_.replaces_shares};
+  download_.is_merging = true;
+  auto done = lifetime_.guard(std::bind_front(&Intake::on_merged, this));
+  download_.replica.merger.merge(
+      std::exchange(to_merge_, {}), terms,
+      [&is_merging = download_.is_merging, done = std::move(done)](auto merged) mutable {
+        is_merging = false;
+        done(merged);
+      });
 }
 
 void Intake::on_merged(const replica::Merger::Merged& merged) {
@@ -188,33 +200,19 @@ bool Intake::on_fetched(std::size_t asked, Fetched fetched) {
 
 // ---- removing -----------------------------------------------------------------------------------
 
-void Intake::remove(std::vector<Removal> removals, ports::Want want) {
+void Intake::remove() {
   is_waiting_ = true;
-  std::set<core::Bytes> keys;
-  std::vector<core::Bytes> metadata_keys;
-  for (const auto& removal : removals) {
-    const auto base = core::key_for_users(removal.key);
-    keys.insert(removal.key);
-    keys.emplace(base);
-    if (keys.insert(core::metadata_key(base)).second)
-      metadata_keys.push_back(core::metadata_key(base));
-  }
-  auto on_pinned = [this, removals = std::move(removals), metadata_keys]() mutable {
-    // The metadata must change in the same batch as the elements.
-    const auto is_whole = [this](const auto& key) {
-      return storage_.records.is_at_hand(key, ports::Want::values);
-    };
-    if (std::ranges::all_of(metadata_keys, is_whole)) return remove_pinned(std::move(removals));
-    remove(std::move(removals), ports::Want::values);
-  };
-  storage_.when_readable({keys.begin(), keys.end()}, want, limits::fetched_key_bytes_max,
-                         lifetime_.guard(std::move(on_pinned)));
+  // A field's shares sort after it, and must not outlast it.
+  std::ranges::reverse(to_remove_);
+  std::vector<core::Bytes> keys;
+  for (const auto& removal : to_remove_) keys.push_back(removal.key);
+  when_discardable(storage_, std::move(keys), lifetime_.guard([this] { remove_pinned(); }));
 }
 
-void Intake::remove_pinned(std::vector<Removal> removals) {
+void Intake::remove_pinned() {
   // The first removal changes the metadata of its key, so all decisions come first.
   std::vector<std::pair<core::Bytes, bool>> leaving;
-  for (auto& removal : removals) {
+  for (auto& removal : std::exchange(to_remove_, {})) {
     const auto& stored = storage_.records.pinned(removal.key);
     const bool is_unchanged =
         stored.presence == ports::Presence::found && stored.record.head == removal.ours;
@@ -238,9 +236,8 @@ void Intake::remove_pinned(std::vector<Removal> removals) {
 
 bool Intake::must_keep(const Removal& removal) const {
   const auto& [key, ours, their_base, removable_up_to, instead] = removal;
-  // The upstream may simply not have received it yet.
-  if (ours.made().hlc > removable_up_to) return true;
-  if (is_guard(key)) return false;
+  if (!is_removable(ours, removable_up_to)) return true;
+  if (is_guard(key) || !core::holds(core::Guard::removal_after_base)) return false;
   const auto& stored = storage_.records.pinned(core::key_for_users(key));
   const auto our_base =
       stored.presence == ports::Presence::found ? std::optional{stored.record.head} : std::nullopt;
@@ -288,7 +285,8 @@ void Intake::release_held() {
   }
   for (auto& removal : std::exchange(held_removals_, {})) {
     const auto& key = held.find(core::key_for_users(removal.key))->second;
-    if (key.has_kept || key.is_incomplete) removal.removable_up_to = {};
+    const bool is_needed = key.has_kept || key.is_incomplete;
+    if (is_needed && core::holds(core::Guard::ttl_stays_for_kept)) removal.removable_up_to = {};
     to_remove_.push_back(std::move(removal));
   }
 }

@@ -14,7 +14,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <vector>
 
 #include "diff/conversation.h"
@@ -69,8 +68,8 @@ class Intake {
   void fetch();
   bool on_fetched(std::size_t asked, Fetched fetched);
   void add(Removal removal);
-  void remove(std::vector<Removal> removals, ports::Want want);
-  void remove_pinned(std::vector<Removal> removals);
+  void remove();
+  void remove_pinned();
   bool must_keep(const Removal& removal) const;
   void keep(const core::Bytes& key, const core::RecordHead& ours);
   void fall_short(Shortfall shortfall);

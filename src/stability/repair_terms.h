@@ -23,6 +23,8 @@ struct RepairTerms {
   // That of the roster in force, which both sides share. Null: no member was ever removed.
   const MembershipHistory* history = nullptr;
   bool are_all_upgraded = false;  // Every member runs 0.5 or later.
+  // For a satellite: the peer's shares have all that counts, so they replace ours without a join.
+  bool replaces_shares = false;
 
   // Release 0.4 neither sends nor accepts such a write.
   bool precedes_return(const core::Stamp& write) const {

@@ -57,6 +57,11 @@ const std::set<Guard> not_told{
     // See queues_test.cc, here and in tests/sim.
     Guard::id_on_arrival, Guard::count_keeps_ids, Guard::entry_waits, Guard::late_entry_waits,
     Guard::frontier_ends_wait, Guard::silence_ends_wait, Guard::trim_leaves_floor,
+    // See tests/unit/node/satellites_test.cc.
+    Guard::removal_waits, Guard::removal_after_base, Guard::placeholder_waits,
+    Guard::ttl_leaves_last, Guard::ttl_stays_for_kept, Guard::upstream_horizon,
+    Guard::horizon_is_saved, Guard::kept_compared_again, Guard::gap_compared,
+    Guard::absent_compared, Guard::shares_replaced,
     // See past_test.cc.
     Guard::row_of_delete, Guard::row_of_late_loser, Guard::row_of_dead_arrival, Guard::row_of_swept,
     Guard::row_of_ended, Guard::row_of_purged_ttl, Guard::trace_of_base, Guard::past_shares_joined,

@@ -13,7 +13,7 @@ bool Satellite::link(const Member& member) {
   // A member that is less complete may still hold values whose deletes the satellite has forgotten.
   if (member.completeness < highest_horizon_ && !is(Variant::accepts_any_member)) return false;
   if (std::exchange(memory_.last_process, member.process) != member.process) {
-    memory_.ahead_since.clear();
+    memory_.inherited_up_to = core::Hlc::from_ms(office_.now_ms);
   }
   link_.emplace(Link{member.process, follow()});
   return true;
@@ -53,7 +53,6 @@ Satellite::Task Satellite::follow() {
   while (true) {
     if (must_compare_all()) co_yield elements_of(compare_all());
 
-    const auto horizon = upstream()->horizon;
     const auto end = upstream()->store.changes.size();
     for (auto& position = memory_.cursor->position; position < end; ++position) {
       co_yield elements_of(follow_change(upstream()->store.changes[position]));
@@ -65,10 +64,6 @@ Satellite::Task Satellite::follow() {
       co_yield elements_of(compare(*memory_.comparing.begin()));
       memory_.comparing.erase(memory_.comparing.begin());
     }
-
-    // Only now does the satellite hold every record that could prolong an expired key.
-    const bool is_pending = memory_.repeat_at || !memory_.to_compare.empty();
-    if (!is_pending || is(Variant::purges_with_comparison_pending)) purge(horizon);
     co_yield Pause{};
   }
 }
@@ -87,12 +82,6 @@ Satellite::Task Satellite::follow_change(Change change) {
     // The record may have been purged, with others of its key that the log does not name.
     co_yield elements_of(compare(change.key.name));
   }
-}
-
-void Satellite::purge(core::Hlc horizon) {
-  highest_horizon_ = std::max(highest_horizon_, horizon);
-  // An upstream with a lower horizon still holds expired fields, and would send them again.
-  store_.purge(is(Variant::purges_to_highest_horizon) ? highest_horizon_ : horizon);
 }
 
 // ---- comparing ----------------------------------------------------------------------------------
@@ -198,9 +187,10 @@ Satellite::Task Satellite::fetch(Key key, Reply& reply) {
            .horizon = upstream()->horizon,
            .floor = theirs.floor(key.name)};
   if (const auto* const record = theirs.find(key)) reply.record = *record;
-  if (const auto* const ours = store_.find(key); ours && key.part == Part::field) {
-    const auto* const ttl = theirs.find({key.name, Part::ttl, ours->generation});
-    if (ttl) reply.ttl_made = ttl->head.made().hlc;
+  // A later TTL may have revived a stub. The upstream then lacks a field until it has fetched the
+  // value, which it has done once it is complete beyond the placeholder.
+  if (reply.completeness <= theirs.last_placeholder_at && !is(Variant::removes_revived_field)) {
+    reply.completeness = {};
   }
   if (key.name == Name::ruled) {
     for (const auto& write : theirs.range(key.name, Part::base, Part::sibling)) {
@@ -214,7 +204,6 @@ Satellite::Task Satellite::fetch(Key key, Reply& reply) {
   if (is(Variant::requires_highest_completeness)) {
     highest_horizon_ = std::max(highest_horizon_, reply.completeness);
   }
-  if (is(Variant::purges_before_end_of_log)) purge(reply.horizon);
   if (is(Variant::reads_completeness_last)) reply.completeness = upstream()->completeness;
   if (is(Variant::removes_only_up_to_horizon)) reply.completeness = reply.horizon;
   if (is(Variant::removes_above_completeness)) reply.completeness = {UINT64_MAX};
@@ -250,16 +239,14 @@ Satellite::Task Satellite::apply(Reply reply) {
 void Satellite::store_reply(const Reply& reply) {
   const auto& key = reply.key;
   const auto* const ours = store_.find(key);
-  if (!ours || !is_ahead(*ours, reply)) {
-    memory_.ahead_since.erase(key);
-  } else if (key.name == Name::ruled && !is(Variant::fetches_one_write)) {
+  const bool has_more = ours && is_ahead(*ours, reply);
+  if (has_more && key.name == Name::ruled && !is(Variant::fetches_one_write)) {
     replace_writes(reply);
-  } else {
+  } else if (has_more) {
     remove_or_keep(key, reply);
   }
   if (reply.record) merge(key, *reply.record);
   follow_derived_records();
-  if (is(Variant::purges_to_highest_horizon)) purge({});
 }
 
 // Whether the upstream lacks our record, or has an older version.
@@ -277,24 +264,16 @@ bool Satellite::is_ahead(const Record& ours, const Reply& reply) const {
 void Satellite::remove_or_keep(const Key& key, const Reply& reply) {
   const auto& ours = store_.find(key)->head;
   auto made = ours.made().hlc;
-  // Each join with a busy share moves made() ahead of the completeness again. But what the upstream
-  // lacks was here before the first join.
-  if (key.part == Part::share && !is(Variant::waits_for_busy_share)) {
-    made = memory_.ahead_since.try_emplace(key, made).first->second;
-  }
-  // A later TTL may have revived the upstream's stub. The upstream then lacks the field until it
-  // has fetched the value, which it has done once it is complete up to that TTL.
-  if (key.part == Part::field && !is(Variant::removes_revived_field)) {
-    made = std::max(made, reply.ttl_made);
+  // Each join with a busy share moves made() ahead of the completeness again. But what the
+  // upstream's version lacks has come from another process.
+  if (key.part == Part::share && reply.record && !is(Variant::waits_for_busy_share)) {
+    made = std::min(made, memory_.inherited_up_to);
   }
   // Until the base record that has ended the field is here, another member could bring it back.
   const bool awaits_floor = key.part == Part::field && ours.stamp <= reply.floor &&
                             !is(Variant::removes_field_before_floor);
 
-  if (made <= reply.completeness && !awaits_floor) {
-    memory_.ahead_since.erase(key);
-    return store_.remove(key);
-  }
+  if (made <= reply.completeness && !awaits_floor) return store_.remove(key);
   ++kept_;
   if (!is(Variant::forgets_kept_record)) repeat_after(made);
 }
@@ -328,7 +307,7 @@ void Satellite::merge(const Key& key, const Record& theirs) {
 }
 
 // The upstream need not have the records that our merges have derived. A reinstated TTL record does
-// no harm: it has the TTL of the retired one, and is purged once that is over.
+// no harm: it has the TTL of the retired one.
 void Satellite::follow_derived_records() {
   for (const auto& [key, cause] : std::exchange(store_.changes, {})) {
     const auto* const record = store_.find(key);

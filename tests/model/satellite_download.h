@@ -3,12 +3,12 @@
 //
 // It asks one member at a time, its upstream. It first compares all keys, and then follows the
 // upstream's change log. The algorithm is a coroutine that pauses while each reply is in transit.
-// Meanwhile the members may write or purge, and the link may end.
+// Meanwhile the members may write or purge, and the link may end. The satellite never purges: only
+// a comparison removes its dead records.
 
 #include <cstddef>
 #include <cstdint>
 #include <generator>
-#include <map>
 #include <optional>
 #include <set>
 #include <vector>
@@ -44,10 +44,6 @@ enum class Variant {
   ignores_gap,
   ignores_new_process,
   ignores_absent_logged_record,
-  // ---- when to purge
-  purges_before_end_of_log,
-  purges_with_comparison_pending,
-  purges_to_highest_horizon,
   // ---- shares
   compares_shares_by_head,
   waits_for_busy_share,
@@ -110,9 +106,8 @@ class Satellite {
     std::optional<core::Hlc> repeat_at;  // The completeness at which all keys are compared again.
     std::set<Name> to_compare;
     std::set<Name> comparing;
-    // For each share that has more than the upstream's: its made() before the first join.
-    std::map<Key, core::Hlc> ahead_since;
     std::uint16_t last_process = 0;
+    core::Hlc inherited_up_to;  // What did not come from that process was made up to here.
   };
 
   // The upstream reads all of this at one moment.
@@ -122,7 +117,6 @@ class Satellite {
     core::Hlc horizon;
     std::optional<Record> record{};
     core::Stamp floor{};
-    core::Hlc ttl_made{};     // For a field: of the TTL record of the generation that ours has.
     Store::Records writes{};  // Under a conflict rule: the base record and all siblings.
   };
 
@@ -144,7 +138,6 @@ class Satellite {
   void merge(const Key& key, const Record& theirs);
   void follow_derived_records();
   void repeat_after(core::Hlc made);
-  void purge(core::Hlc horizon);
 
   bool is(Variant variant) const { return variant_ == variant; }
 

@@ -175,6 +175,7 @@ void Store::replace_revived_stubs(Name name) {
   for (const auto& [key, field] : range(name, Part::field)) {
     if (!field.is_stub || has_ended(name, field.generation)) continue;
     put(key, Record::of(crdt::placeholder_for(field.head)), Cause::placeholder);
+    last_placeholder_at = core::Hlc::from_ms(*now_ms_);
   }
 }
 

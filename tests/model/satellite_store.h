@@ -111,6 +111,7 @@ class Store {
 
   // The records that were stored. On a member, this is the change log.
   std::vector<Change> changes;
+  core::Hlc last_placeholder_at{};
 
  private:
   void put(const Key& key, Record record, Cause cause);

@@ -394,8 +394,6 @@ TEST_CASE("satellites: a random walk breaks a promise if a rule is missing") {
       {ignores_gap, equal, 10},
       {ignores_new_process, equal, 1},
       {ignores_absent_logged_record, equal, 59},
-      {purges_before_end_of_log, kept, 593},
-      {purges_to_highest_horizon, forward, 191},
       {compares_shares_by_head, equal, 768},
       {removes_string_before_shares, expires, 4800},
       {fetches_one_write, kept, 163},
@@ -447,28 +445,6 @@ void share_expiring_hash(Scene& scene, Member& upstream) {
   scene.office.settle();
   scene.link(upstream);
   scene.catch_up();
-}
-
-TEST_CASE("satellites: a TTL record that stays only for a kept field does not purge its hash") {
-  const auto history = [](Scene& scene, Member& a, Member& b) {
-    auto& office = scene.office;
-    share_expiring_hash(scene, a);
-    office.expire(a, Name::hash, 0);
-    office.now_ms += 30;
-    office.settle();
-    office.purge(a, 0);
-    office.purge(b, 0);
-
-    // The link ends between these fields, and so before the stale TTL record is removed.
-    office.hset(b, 2);
-    office.hset(b, 3);
-    scene.link(b);
-    scene.step_until(
-        [&] { return scene.satellite.store().find({Name::hash, Part::field, {}, {}, 2}); });
-    scene.link(a);
-    scene.step(20);
-  };
-  check_history(Variant::purges_with_comparison_pending, Broken::kept, history);
 }
 
 TEST_CASE("satellites: a busy counter gets back the increments whose reset was lost") {

@@ -59,7 +59,7 @@ class QueueRun {
       for (std::size_t host = 0; host < fleet_.size(); ++host) fleet_.host(host).skip(time);
       satellites_->on_skip(time);
     };
-    satellites_.emplace(std::move(options), fleet_.timeline(), Reporter{report, tell}, skip);
+    satellites_.emplace(std::move(options), fleet_.timeline(), Reporter{report, tell, story}, skip);
   }
 
   QueueOutcome play() {

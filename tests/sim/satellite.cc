@@ -18,7 +18,8 @@ Reporter with_name(const std::string& name, const Reporter& reporter) {
                 violation.detail = std::format("{}: {}", name, violation.detail);
                 reporter.violated(std::move(violation));
               },
-          .tell = [=](const std::string& text) { reporter.tell(name + ": " + text); }};
+          .tell = [=](const std::string& text) { reporter.tell(name + ": " + text); },
+          .has_story = reporter.has_story};
 }
 
 }

@@ -85,7 +85,7 @@ class Satellite final : private Surroundings {
   Reporter reporter_;
   core::Prng prng_;
   Host host_;
-  SatelliteBook book_{host_, reporter_, options_.may_go_back};
+  SatelliteBook book_{host_, options_.upstreams, reporter_, options_.may_go_back};
   std::vector<std::shared_ptr<const satellite::Scope>> scopes_;  // As each upstream knows it.
   std::shared_ptr<SatelliteLink> link_;
   std::size_t next_upstream_ = 0;

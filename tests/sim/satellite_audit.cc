@@ -166,6 +166,7 @@ void SatelliteRun::compare_reads(Shop& shop, Invariant invariant, std::function<
 
 std::string SatelliteRun::audit() {
   heal();
+  wait_out_leads();
   if (await_sync()) {
     check_reads();
     if (check_records()) check_rest();
@@ -219,6 +220,21 @@ void SatelliteRun::heal() {
   }
 }
 
+// A satellite that has written while its clock was ahead keeps that lead for a while (KI-480).
+void SatelliteRun::wait_out_leads() {
+  timeline_.run_until(timeline_.time() + 5s);
+  std::int64_t lead_ms = 0;
+  for (auto& shop : shops_) {
+    const auto status = shop.satellite->host().status(node::Node::Members::none);
+    if (status) lead_ms = std::max(lead_ms, status->clock_lead_ms);
+  }
+  if (lead_ms <= core::limits::clock_close_ms) return;
+  skip_(1ms * stability::end_of_lead_ms(lead_ms) + 1min);
+  // Only now can the members be complete beyond the records that a wrong clock has stamped.
+  timeline_.run_until(timeline_.time() + 2 * satellite::limits::watermarks_pause);
+  set_quiet(true);
+}
+
 bool SatelliteRun::await_sync() {
   if (await(satellite_syncs_within, [this](Shop& shop) { return has_news_of_quiet(shop); }))
     return true;
@@ -243,12 +259,6 @@ void SatelliteRun::check_reads() {
 // One comparison must be enough, unless the members purge during it.
 bool SatelliteRun::check_records() {
   auto& member = *options_.members.front();
-  // A satellite that has written while its clock was ahead waits out its lead.
-  core::Duration pause = satellite::limits::comparison_interval;
-  for (auto& shop : shops_) {
-    const auto lead_ms = shop.satellite->host().status(node::Node::Members::none)->clock_lead_ms;
-    pause = std::max<core::Duration>(pause, 1ms * stability::end_of_lead_ms(lead_ms) + 1h);
-  }
   const auto purge_state = [this] {
     std::vector<std::pair<core::Hlc, std::size_t>> state;
     for (auto* const one : options_.members) {
@@ -261,7 +271,7 @@ bool SatelliteRun::check_records() {
   const auto is_equal = [&](Shop& shop) { return !what_differs(*shop.satellite, member); };
   for (int round = 0; round < 6; ++round) {
     const auto before = purge_state();
-    skip_(std::exchange(pause, satellite::limits::comparison_interval));
+    skip_(satellite::limits::comparison_interval);
     set_quiet(true);
     if (!await_sync()) return false;
     if (std::ranges::all_of(shops_, is_equal)) return true;

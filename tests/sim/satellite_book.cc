@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "core/key.h"
+#include "crdt/element.h"
 #include "replica/write/list.h"
 #include "replica/write/stream.h"
 
@@ -123,7 +124,19 @@ SatelliteBook::Key* SatelliteBook::on_changed(core::BytesView record) {
   return &keys_[base];
 }
 
+void SatelliteBook::tell_records(const ports::Batch& batch) const {
+  const auto tell = [&](std::string_view verb, core::BytesView key, const core::RecordHead& head) {
+    reporter_.tell(
+        std::format("{} {} of {}, {}", verb, text_of_key(core::Bytes{key}), rank_text(Rank{head}),
+                    head.tombstone ? "a tombstone" : std::format("expiry {}", head.expiry_ms)));
+  };
+  for (const auto& [key, head] : batch.removals) tell("removes", key, head);
+  for (const auto& one : batch.records.writes())
+    tell(one.is_ours ? "writes" : "takes", one.key, one.after);
+}
+
 void SatelliteBook::on_batch(const ports::Batch& batch) {
+  if (reporter_.has_story) tell_records(batch);
   follow_scope();
   for (const auto& removal : batch.removals) {
     auto* const key = on_changed(removal.key);
@@ -213,12 +226,33 @@ void SatelliteBook::judge(const core::Bytes& base, KeyReading reading, bool had_
   for (const auto& name : std::views::keys(reading.items)) {
     if (is_in_every_version(base, name)) key.lasting.insert(name);
     if (!has_only_lost || key.reading->items.contains(name)) continue;
+    // The members have purged a PERSIST, which therefore arrives as the removal of the TTL record.
+    if (is_on_an_upstream(base, name)) continue;
     report(Invariant::satellite_never_goes_back,
            std::format("a removal changes {} from {} to {}", text_of_key(base), key.reading->text(),
                        reading.text()));
     break;
   }
   key.reading = std::move(reading);
+}
+
+// Whether it has each record of this element that counts on the satellite.
+bool SatelliteBook::is_on_an_upstream(const core::Bytes& base, core::BytesView name) const {
+  auto ours = records_in_scope(host_, *scope_);
+  std::erase_if(ours, [&](const auto& one) {
+    const auto& [key, record] = one;
+    if (!core::is_element(key) || core::is_ttl_record(key)) return true;
+    const auto element = core::split_element(key);
+    return element.base != base || record.head.is_dead_when_made() ||
+           crdt::name_of(element, record.value) != name;
+  });
+  return !ours.empty() && std::ranges::any_of(upstreams_, [&](Host* upstream) {
+    const auto theirs = records_in_scope(*upstream, *scope_);
+    return std::ranges::all_of(ours, [&](const auto& one) {
+      const auto found = theirs.find(one.first);
+      return found != theirs.end() && found->second.head.stamp == one.second.head.stamp;
+    });
+  });
 }
 
 void SatelliteBook::report(Invariant invariant, const std::string& detail) const {

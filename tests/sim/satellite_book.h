@@ -39,8 +39,9 @@ class SatelliteBook {
  public:
   // The references must outlive this object. `may_go_back`: the members may have accidents, and a
   // satellite follows them.
-  SatelliteBook(Host& host, const Reporter& reporter, bool may_go_back)
-      : host_{host}, reporter_{reporter}, may_go_back_{may_go_back} {}
+  SatelliteBook(Host& host, const std::vector<Host*>& upstreams, const Reporter& reporter,
+                bool may_go_back)
+      : host_{host}, upstreams_{upstreams}, reporter_{reporter}, may_go_back_{may_go_back} {}
 
   void on_batch(const ports::Batch& batch);
   // Reads the keys that have changed, unless a reading is under way.
@@ -71,9 +72,12 @@ class SatelliteBook {
   Key* on_changed(core::BytesView record);
   void on_write(const ports::Change& change);
   void judge(const core::Bytes& base, KeyReading reading, bool had_writes);
+  bool is_on_an_upstream(const core::Bytes& base, core::BytesView name) const;
+  void tell_records(const ports::Batch& batch) const;
   void report(Invariant invariant, const std::string& detail) const;
 
   Host& host_;
+  const std::vector<Host*>& upstreams_;
   const Reporter& reporter_;
   const bool may_go_back_;
   std::shared_ptr<const satellite::Scope> scope_;  // As the node has it.

@@ -24,6 +24,7 @@ namespace starling::sim {
 struct Reporter {
   std::function<void(Violation)> violated;
   std::function<void(const std::string&)> tell;
+  bool has_story = false;  // Somebody reads what it is told.
 };
 
 // A satellite's access to the network. It outlives its links.

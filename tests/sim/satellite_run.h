@@ -86,6 +86,7 @@ class SatelliteRun {
   bool has_news_of_quiet(Shop& shop) const;
   bool await(core::Duration timeout, const std::function<bool(Shop&)>& holds);
   void heal();
+  void wait_out_leads();
   bool await_sync();
   void check_reads();
   bool check_records();

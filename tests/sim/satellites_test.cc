@@ -27,7 +27,9 @@ core::Bytes price_key(std::size_t number) {
 // Some offices, and a satellite that reads "price:". It tries the first office first.
 class Chain {
  public:
-  explicit Chain(std::size_t offices = 2, bool may_go_back = false) : fleet{{.hosts = offices}} {
+  explicit Chain(std::size_t offices = 2, bool may_go_back = false,
+                 core::Duration forget_after = {})
+      : fleet{{.hosts = offices, .forget_after = forget_after}} {
     fleet.found(offices);
     fleet.run_for(10s);
     Satellite::Options options{.scope = {.name = "shops", .read = {"price:"}},
@@ -173,6 +175,26 @@ TEST_CASE("with one member off, a satellite fails over, and AWAIT never passes h
 
   publish(1, "wednesday");
   check_release("wednesday");
+}
+
+TEST_CASE("a purged delete arrives although the members are idle after one has returned") {
+  Chain chain{3, false, 1min};
+  auto& fleet = chain.fleet;
+  chain.set_prices(0, 0, 10, "9.99");
+  REQUIRE(chain.becomes_equal_to(0));
+  chain.shop->kill();
+  fleet.split(2);
+  fleet.write(2, 1);
+  chain.erase_price(3);
+  REQUIRE(fleet.run_until([&] { return fleet.host(0).everything().records.size() == 9; }, 10min));
+
+  fleet.split(0);
+  fleet.run_for(30s);
+  fleet.rejoin(2, 0);
+  REQUIRE(fleet.run_until([&] { return fleet.host(0).everything().records.size() == 10; }, 5min));
+  fleet.run_for(3min);
+  chain.shop->start();
+  CHECK(chain.becomes_equal_to(0, 5min));
 }
 
 TEST_CASE("a satellite follows a restored office back in time") {

@@ -134,7 +134,8 @@ void World::start_satellites() {
     if (!is_about_past || incidents_.returned.empty()) logbook_.add({std::move(violation)});
   };
   satellites_.emplace(std::move(options), timeline_,
-                      Reporter{report, [this](const std::string& text) { logbook_.tell(text); }},
+                      Reporter{report, [this](const std::string& text) { logbook_.tell(text); },
+                               logbook_.has_story()},
                       [this](core::Duration time) { cluster_.skip(time); });
   cluster_.observe_skips([this](core::Duration time) { satellites_->on_skip(time); });
 }

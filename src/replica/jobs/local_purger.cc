@@ -27,10 +27,14 @@ void LocalPurger::begin_step() {
   const auto now_ms = clock_.hlc().ms();
   const auto bound = core::Hlc::from_ms(now_ms - std::min(now_ms, limits::local_purge_delay_ms));
   storage_.local_horizon = std::max(storage_.local_horizon, bound);
-  next_step_at_ = clock_.instant() + limits::local_purge_interval;
-  phase_ = Phase::sweeping;
-  after_ = removed_;
-  has_left_some_ = false;
+  next_step_at_ = core::Instant::max();
+  // After a suspend, the open batch may hold a TTL below the bound. Both phases must list it.
+  storage_.outbox.after_written([this] {
+    next_step_at_ = clock_.instant() + limits::local_purge_interval;
+    phase_ = Phase::sweeping;
+    after_ = removed_;
+    has_left_some_ = false;
+  });
 }
 
 bool LocalPurger::must_wait() const {

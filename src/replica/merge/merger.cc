@@ -675,7 +675,11 @@ Merger::ElementDecision Merger::decide_element(Work& work, Collection& collectio
   if (has_share && record.head < ours.head && record.head.made() != ours.head.made())
     decision.older = record;
 
-  if (has_share && ours.head.stamp == record.head.stamp) {
+  const bool is_same_share = has_share && ours.head.stamp == record.head.stamp;
+  if (is_same_share && work.terms && work.terms->replaces_shares) {
+    // A join on the peer can change a share without giving it a later stamp.
+    decision.wins = record.head != ours.head && record.head.amended >= ours.head.amended;
+  } else if (is_same_share) {
     auto joined = crdt::join_shares(element, ours, record);
     // Only its owner adds to a share, so no peer should know more of ours than we do.
     const bool is_own = element.owner() == storage_.options.id;

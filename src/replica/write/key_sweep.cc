@@ -504,8 +504,11 @@ void KeySweep::withdraw_string() {
 
 void KeySweep::drop_if_unused() {
   if (!entry_.is_empty()) return;
-  if (entry_.stream.last_id != crdt::StreamId{})
-    return entry_.count_nothing();  // Its writers are indexed.
+  if (entry_.stream.last_id != crdt::StreamId{}) {
+    entry_.count_nothing();
+    // Its writers are indexed, unless a recount has found no entry.
+    if (entry_.needs_sweep()) return;
+  }
   // An expired key keeps its TTL record until the purge. That is cheaper to read than a range.
   if (entry_.has_expired && entry_.removable_from > horizon_) {
     const auto ttl = open_.head_at(core::encode_key_ttl(key_, entry_.last_ended));
