@@ -187,9 +187,12 @@ void SatelliteOffice::enrol(transport::SatelliteApplicant applicant,
     return done(host.error());
   }
   if (enrolling_.contains(host->name)) return done(Refusal::busy);
-  if (!host->secret.empty()) return done(Refusal::none);
+  if (host->secret.empty()) {
+    host->secret = identity::hmac_sha256(invitation->seed, applicant.key);
+  } else if (host->invitation == directory_.hosts().at(host->key).invitation) {
+    return done(Refusal::none);
+  }
 
-  host->secret = identity::hmac_sha256(invitation->seed, applicant.key);
   enrolling_.insert(host->name);
   const auto tell = std::make_shared<decltype(done)>(std::move(done));
   write({policy::to_document(*host)}, true, [this, host = *host, tell](bool is_durable) {

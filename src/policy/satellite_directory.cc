@@ -224,9 +224,12 @@ std::expected<HostDocument, Refusal> SatelliteDirectory::admit(const InvitationD
                                                                const Circumstances& around) const {
   const bool is_shared = invitation.name.empty();
   if (const auto known = hosts_.find(key); known != hosts_.end()) {
+    auto host = known->second;
+    // Its settings may have a new invitation, which a thief would get and an expulsion must revoke.
+    if (refusal_of(invitation, around) == Refusal::none) host.invitation = invitation.id;
     // The first answer may have been lost, and the invitation may have ended since.
-    if (grant_of(known->second)) return known->second;
-    if (is_shared && is_removed(known->second)) return std::unexpected(Refusal::removed);
+    if (grant_of(known->second)) return host;
+    if (is_shared && is_removed(host)) return std::unexpected(Refusal::removed);
   }
   if (const auto refusal = refusal_of(invitation, around); refusal != Refusal::none)
     return std::unexpected(refusal);

@@ -65,6 +65,7 @@ class SatelliteDirectory {
                                 const Circumstances& around) const;
 
   // The host that this key is admitted as. If it is new, the caller adds its secret and writes it.
+  // It also writes a known host that has another invitation now.
   // `is_members_name`: a member is called `wanted_name`.
   std::expected<HostDocument, satellite::Refusal> admit(const InvitationDocument& invitation,
                                                         const std::string& key,

@@ -83,6 +83,20 @@ def thefts():
         contains(follow(office, says(office, f"satellites remove {name} --yes").splitlines()[0]), "was revoked")
         assert "tills" not in says(office, "satellites invite --list")
 
+    with checks.case("remove --expel revokes the invitation that has replaced the first one in a host's settings"):
+        for _ in range(2):
+            till.stop()
+            enrolments = till.log().count("has enrolled")
+            held = office.satellite_invitation("tills", "--valid", "forever")
+            till.start(peers__join=held)
+            wait_until(lambda: till.log().count("has enrolled") > enrolments, 60, "the enrolment")
+            name = till.wait_satellite()["name"]
+        says(office, f"satellites remove {name} --expel --yes")
+        till.stop()
+        shutil.rmtree(till.data_dir)
+        till.start(peers__join="").wait_running()
+        contains(says(till, f"join {held}", 2), "revoked")
+
 
 def diskless():
     with checks.case("with --forget-after, a host stays while it is linked, and its name is free some time after its last link"):
