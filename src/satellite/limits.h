@@ -49,6 +49,8 @@ inline constexpr std::size_t reply_bytes_max = core::limits::value_bytes_max + 8
 // The requests that an upstream works on concurrently. One of a comparison holds up to a megabyte.
 inline constexpr std::size_t comparisons_served_max = 4;
 inline constexpr std::size_t polls_served_max = 32;
+// A small reply can take megabytes of reading, so that counts against the repair rate, too.
+inline constexpr std::size_t listed_bytes_per_charged_byte = 8;
 // How often either side checks whether its replica can be read again.
 inline constexpr auto busy_pause = 20ms;
 

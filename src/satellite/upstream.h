@@ -107,7 +107,7 @@ class Upstream {
   Callbacks callbacks_;
   pacing::TokenBucket rate_;
   core::Instant next_comparison_at_{};
-  std::size_t unpaid_bytes_ = 0;  // Sent in comparisons, but not yet taken from `rate_`.
+  std::size_t unpaid_bytes_ = 0;  // Owed for comparisons, but not yet taken from `rate_`.
   std::map<LinkId, Link> links_;
   std::deque<LinkId> queued_polls_;  // These two may name links that have ended.
   std::deque<LinkId> queued_comparisons_;

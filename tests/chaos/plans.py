@@ -98,7 +98,7 @@ SATELLITES = Plan("satellites", "two members and three satellites under ordinary
     step(fault("disk_full", "satellite")), step(fault("disk_full", "upstream")),
     step(fault("clock", "satellites", ms=-9000 * HOUR_MS), fault("storm", "satellite")), step(fault("clock", "satellite", ms=23 * HOUR_MS)),
     step(fault("clock", "upstream", ms=-48 * HOUR_MS)),
-    # The member has written with that date, so it keeps its lead for 31 hours. So do its satellites (KI-511).
+    # The member has written with that date, so it keeps its lead for 31 hours.
     step(fault("clock", "upstream", ms=23 * HOUR_MS), recovery_hours=32),
     step(fault("visit", "visitor"), fault("kill", "satellite")), step(fault("replace", "satellite")),
 ), walk=True, disk_mib=96)

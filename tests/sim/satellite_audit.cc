@@ -220,7 +220,7 @@ void SatelliteRun::heal() {
   }
 }
 
-// A satellite that has written while its clock was ahead keeps that lead for a while (KI-480).
+// A satellite that has written while its clock was ahead keeps that lead for a while, as a member does.
 void SatelliteRun::wait_out_leads() {
   timeline_.run_until(timeline_.time() + 5s);
   std::int64_t lead_ms = 0;

@@ -124,7 +124,12 @@ void Joining::renew(const std::string& why) {
   const auto old = options_.id;
   std::string text = fmt::format("{} is rejoining under a new id because {}; it keeps its data",
                                  options_.name, why);
-  if (!rosters_.newest().membership_history().is_forgotten(old)) {
+  if (options_.is_satellite) {
+    text = fmt::format(
+        "this satellite is restarting because {}; local keys that were written meanwhile move to "
+        "its rescue list",
+        why);
+  } else if (!rosters_.newest().membership_history().is_forgotten(old)) {
     text += fmt::format("; once no other host uses the id {}, run: starling cluster forget {}",
                         core::to_text(old), core::to_text(old));
   }

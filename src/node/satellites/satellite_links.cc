@@ -1,5 +1,6 @@
 #include "node/satellites/satellite_links.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace starling::node {
@@ -62,6 +63,13 @@ std::optional<satellite::Declined::Reason> SatelliteLinks::refusal() const {
   // It would report a satellite as in sync while it receives no writes itself.
   if (shared_.is_frozen()) return frozen;
   if (clock_guard_.may_be_off()) return clock_off;
+  // Satellites without a time source would follow a jump before the members have disproved it.
+  if (shared_.clock.is_trusted() || shared_.clock.date().has_source()) return std::nullopt;
+  const auto is_wrong = [this](core::NodeId peer) {
+    const auto gap = clock_guard_.gap_to(peer);
+    return gap && !gap->is_ours;
+  };
+  if (std::ranges::none_of(shared_.links.up(), is_wrong)) return clock_off;
   return std::nullopt;
 }
 
