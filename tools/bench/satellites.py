@@ -1,22 +1,27 @@
 #!/usr/bin/env python3
 """What many satellites cost their office, and what their number costs each of them.
 
-    satellites.py [--satellites 1000] [--daemons 20]
+    satellites.py [--satellites 1000] [--daemons 20] [--only fleet|writes]
 
 Some are real daemons. The others are real nodes with real links, but share one process (satellites_bench.cc).
 All read 1,000 prices, and 10 keys of their own. The exit code is 1 if a target is missed.
 """
 import argparse
+import contextlib
 import pathlib
+import re
 import resource
+import signal
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 import expiry  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from redis_compare import row_of_benchmark  # noqa: E402
 
 MIB = 1 << 20
 IDLE = 60  # Seconds: three polls.
@@ -59,19 +64,7 @@ def cost_of(shop):
     return traffic() - before, shop.resident_bytes(), sum(path.stat().st_size for path in shop.data_dir.rglob("*") if path.is_file())
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--satellites", type=int, default=1000)
-    parser.add_argument("--daemons", type=int, default=20)
-    options = parser.parse_args()
-    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    missed = []
-
-    def row(what, figure, most=None):
-        print(f"{what:70} {figure:10,.2f}" + (f"   at most {most}" if most else ""), flush=True)
-        if most and figure > most:
-            missed.append(what)
-
+def measure_fleet(options, row):
     with Cluster(count=1) as cluster:
         office, crowded = cluster.nodes[0], options.satellites - options.daemons
         shops = [cluster.add(f"d{number}") for number in range(options.daemons)]
@@ -115,6 +108,67 @@ def main():
             row("the office's peak memory since, MiB", office.peak_bytes() / MIB, 400)
         finally:
             crowd.process.kill()
+
+
+def measure_writes(row, links=100, requests=10_000):
+    """Counts the instructions of the office's event loop with callgrind, because 2 % are below the noise of a clock.
+
+    It compares one store with itself, because the shape of the Merkle tree differs between clusters."""
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder, contextlib.ExitStack() as stack:
+        wrapper = ("valgrind", "--tool=callgrind", "--separate-threads=yes", f"--callgrind-out-file={folder}/out")
+        office = stack.enter_context(Cluster(count=1, wrapper=wrapper)).nodes[0]
+
+        def control(option):
+            subprocess.run(["callgrind_control", option, str(office.pid())], check=True, capture_output=True)
+
+        def count(prefix):
+            control("--zero")
+            row_of_benchmark(office.redis_port, requests, "-c", "1", "-P", "200", "SET", f"{prefix}__rand_int__", "v" * 100, keys=100)
+            control("--dump")
+            dump = max(pathlib.Path(folder).glob("out.*-01"), key=lambda path: path.stat().st_mtime_ns)
+            return int(re.search(r"^totals: (\d+)", dump.read_text(), re.MULTILINE)[1])
+
+        def count_linked(prefix):
+            office.cli("satellites", "wait", "shops", "--timeout", "100s", check=True)
+            crowd.process.send_signal(signal.SIGSTOP)  # Counts the writes, and not their delivery.
+            instructions = count(prefix)
+            assert office.metrics()["starling_satellite_links"] == links
+            crowd.process.send_signal(signal.SIGCONT)
+            return instructions
+
+        def fewest(counter):  # The first round creates the keys, and others may include a flush.
+            rounds = [[counter(prefix) for prefix in ("stock:", "to:s1:")] for _ in range(3)]
+            return [min(counts) for counts in zip(*rounds)]
+
+        alone = fewest(count)
+        office.set_scope("shops", ["price:", "to:{name}:"])
+        crowd = Crowd(office.cluster.binary("starling_bench_satellites"), office.satellite_invitation("shops"), links)
+        stack.callback(crowd.process.kill)
+        seconds_until(lambda: crowd.in_sync == links, "the downloads")
+        linked = fewest(count_linked)
+        row(f"SET's speed with {links} satellites, outside their prefixes, percent", 100 * alone[0] / linked[0], least=98)
+        row("the same under a prefix that one of them reads", 100 * alone[1] / linked[1], least=98)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--satellites", type=int, default=1000)
+    parser.add_argument("--daemons", type=int, default=20)
+    parser.add_argument("--only", choices=("fleet", "writes"))
+    options = parser.parse_args()
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    missed = []
+
+    def row(what, figure, most=None, least=None):
+        target = f"   at most {most}" if most else f"   at least {least}" if least else ""
+        print(f"{what:70} {figure:10,.2f}{target}", flush=True)
+        if (most and figure > most) or (least and figure < least):
+            missed.append(what)
+
+    if options.only != "writes":
+        measure_fleet(options, row)
+    if options.only != "fleet":
+        measure_writes(row)
     sys.exit(f"missed: {'; '.join(missed)}" if missed else 0)
 
 

@@ -64,6 +64,7 @@ class Satellite {
     node::NodeOptions settings;
     settings.id = {number_};
     settings.name = enrolled.grant.name;
+    settings.address = "unused:1";
     settings.cluster_secret = "unused";
     settings.is_satellite = true;
     settings.digest_key = enrolled.digest_key;
