@@ -104,7 +104,9 @@ def applications(a, b):
         (a.folder / "token").chmod(0o640)
         for block in BLOCKS:
             if block.language == "toml" and block.page != "rules.md":
-                config.write_text(f'name = "example"\ndata_dir = "{a.folder}/data"\n' + block.code.replace("/etc/starling", str(a.folder)))
+                code = block.code.replace("/etc/starling", str(a.folder))
+                code = code.replace('"INVITATION"', f'"{a.invitation()}"') if '"INVITATION"' in code else code
+                config.write_text(f'name = "example"\ndata_dir = "{a.folder}/data"\n' + code)
                 equal(start(a, f"starlingd check-config --config {config}").wait(), 0, said(a))
 
 
