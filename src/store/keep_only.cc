@@ -1,5 +1,7 @@
 #include "store/keep_only.h"
 
+#include <filesystem>
+
 #include "core/by_space.h"
 #include "core/limits.h"
 #include "crdt/key_metadata.h"
@@ -64,6 +66,8 @@ core::Result<void> keep_only(std::unique_ptr<RocksStore>& store, const RocksOpti
   beside.path = mended_directory(options.path);
   const auto copied = copy_part(*store, beside, std::move(part), progress);
   if (!copied && copied.error().code == core::Errc::unavailable) {
+    std::error_code ignored;  // The next start removes it, too.
+    std::filesystem::remove_all(beside.path, ignored);
     return core::fail(core::Errc::unavailable,
                       "there is no space to copy the keys that are to be kept in " + options.path +
                           ". Free up disk space, then restart");

@@ -3,6 +3,8 @@ import contextlib
 import os
 import pathlib
 import re
+import shutil
+import subprocess
 import sys
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
@@ -132,4 +134,24 @@ with Cluster(count=3) as cluster:
         equal(till.start().wait_ready().redis("GET", "price:1"), b"new")
         office.set_paused(False)
         check_converted(till, erased[till.name])
+
+    with checks.case("a member that has no space for a copy of its scope downloads it again"), contextlib.ExitStack() as stack:
+        shop.stop()
+        till.stop()
+        small = cluster.add("small")
+        subprocess.run(["mount", "--mkdir", "-t", "tmpfs", "-o", "size=200m,mode=700", "none", small.data_dir], check=True)
+        stack.callback(subprocess.run, ["umount", "-l", small.data_dir])
+        small.start().wait_running().join(office)
+        for n in range(100):
+            office.redis("SET", f"price:image:{n}", os.urandom(100_000))
+        cluster.wait_equal([office.name, small.name])
+        small.cli("cluster", "leave", "--yes", check=True)
+        small.stop()
+        small.start().wait_running()  # The start moves the log of writes into tables, so no space is freed later.
+        used_mib = shutil.disk_usage(small.data_dir).used >> 20
+        subprocess.run(["mount", "-o", f"remount,size={used_mib + 7}m", small.data_dir], check=True)
+        small.cli("join", office.satellite_invitation("shops"), check=True)
+        assert small.wait_satellite()["records_stored"] > PRICES
+        equal(small.redis("GET", "price:image:99"), office.redis("GET", "price:image:99"))
+        equal(found_on(small, foreign), set())
 checks.end()

@@ -105,13 +105,23 @@ def diskless():
         contains(says(office, "satellites scopes"), "1 min")
         till.stop()
         shutil.rmtree(till.data_dir)
-        till.start(name="kiosk", peers__join=office.satellite_invitation("kiosks", "--valid", "forever")).wait_satellite()
+        shared = office.satellite_invitation("kiosks", "--valid", "forever")
+        till.start(name="kiosk", peers__join=shared).wait_satellite()
         fast_time.sleep(cluster, 125)
         equal((admitted(office), admitted(third)), (["kiosk", "shop"],) * 2)
         till.stop()
         shutil.rmtree(till.data_dir)
         fast_time.wait_until(cluster, lambda: admitted(office) == admitted(third) == ["shop"], 130, "the end of kiosk")
         till.start().wait_satellite(state="in_sync", name="kiosk")
+        till.stop()
+
+    with checks.case("a forgotten host that has kept its disk enrols again with the same invitation"):
+        fast_time.wait_until(cluster, lambda: admitted(office) == ["shop"], 130, "the end of kiosk")
+        office.redis("SET", "kiosk:kiosk:note", "new")
+        till.start().wait_running()
+        wait_until(lambda: "has forgotten this satellite" in till.cli("doctor").stdout, 30, "the advice")
+        contains(says(till, f"join {shared}"), "kiosk is now a satellite")
+        equal(till.redis("GET", "kiosk:kiosk:note"), b"new")
         till.stop()
 
 

@@ -59,12 +59,13 @@ core::Result<Past> past_of(const ports::Store& store, core::WallTime wall) {
 // Everything that is not named here is erased, including the roster, the horizon and the
 // completeness. The dead keys of a lone node would hide the cluster's older values.
 core::Result<store::StorePart> part_to_keep(const ports::Store& store, Past past,
-                                            const satellite::Scope& scope) {
+                                            const satellite::Scope& scope,
+                                            std::vector<core::Range> ranges) {
   store::StorePart part;
   satellite::SavedState state{.scope = std::make_shared<const satellite::Scope>(scope),
                               .own_databases = scope.local_databases};
   if (past == Past::left) {
-    part.keys = scope.ranges();
+    part.keys = std::move(ranges);
     // The member has purged deletes up to there. An upstream that lags could bring the keys back.
     state.horizon = {STARLING_TRY(read_number(store, ports::Meta::horizon))};
     // A key that the member had yet to receive must not read as a missing one.
@@ -157,14 +158,21 @@ core::Result<void> convert_store(std::unique_ptr<store::RocksStore>& store,
     if (enrolment.is_new) discard_enrolment(data_dir);
     return {};
   }
-  auto part = STARLING_TRY(part_to_keep(*store, past, enrolment.answer->grant.scope));
+  const auto& scope = enrolment.answer->grant.scope;
+  const auto keep = [&](std::vector<core::Range> ranges) -> core::Result<void> {
+    auto part = STARLING_TRY(part_to_keep(*store, past, scope, std::move(ranges)));
+    return store::keep_only(store, options, std::move(part), progress);
+  };
   // The store comes last, because it shows whether these steps are still due.
   const auto quarantine = std::filesystem::path{data_dir} / "quarantine";
   std::error_code error;
   std::filesystem::remove_all(quarantine, error);
   if (error) return store::file_error(quarantine, error);
   STARLING_TRY(discard_credentials(data_dir));
-  STARLING_TRY(store::keep_only(store, options, std::move(part), progress));
+  auto kept = keep(scope.ranges());
+  // Without space for a copy, the host downloads its scope again. Otherwise it could never start.
+  if (!kept && kept.error().code == core::Errc::unavailable && store) kept = keep({});
+  STARLING_TRY(kept);
   enrolment.is_new = false;
   return write_enrolment(data_dir, enrolment);
 }

@@ -216,7 +216,7 @@ void UpstreamService::log(const satellite::ConnectionFailure& failure) {
 void UpstreamService::join(const node::OnReply& answer,
                            const identity::SatelliteInvitation& invitation) {
   if (enrolment_.key && enrolment_.invitation == invitation.id() &&
-      !is_refused_for_good(status().failure)) {
+      !is_refused_for_good(status().failure) && !may_be_forgotten()) {
     return answer(node::AdminResult{true, "this node is a satellite of that cluster already",
                                     node::AdminResult::Code::already_member});
   }
@@ -225,6 +225,11 @@ void UpstreamService::join(const node::OnReply& answer,
   if (auto fine = check_may_enrol(); !fine)
     return answer(node::AdminResult{false, fine.error().detail});
   enrol(invitation, answer);
+}
+
+// The members have dropped its admission, or the one that it has tried lags.
+bool UpstreamService::may_be_forgotten() const {
+  return status().failure.kind == ConnectionKind::unproven;
 }
 
 core::Result<void> UpstreamService::check_may_enrol() const {
@@ -260,8 +265,9 @@ void UpstreamService::enrol(const identity::SatelliteInvitation& invitation, nod
     enrolment_.next_key = *std::move(made);
   }
   // Operators replace a revoked invitation in the settings of a whole fleet. The hosts that are
-  // still admitted must keep their names.
-  const bool keeps_key = !answer && enrolment_.key && !is_key_removed_;
+  // still admitted must keep their names. So must a host that only seems to be forgotten.
+  const bool is_repeated = enrolment_.invitation == invitation.id() && may_be_forgotten();
+  const bool keeps_key = (!answer || is_repeated) && enrolment_.key && !is_key_removed_;
   const auto& key = keeps_key ? *enrolment_.key : *enrolment_.next_key;
   attempt_ =
       std::make_shared<Attempt>(invitation, key, std::move(answer), parts_.loop.now().instant);

@@ -74,6 +74,7 @@ class UpstreamService {
   void apply_conflict_rules();
   void log(const satellite::ConnectionFailure& failure);
 
+  bool may_be_forgotten() const;
   core::Result<void> check_may_enrol() const;
   std::optional<identity::SatelliteInvitation> configured_invitation() const;
   void enrol_configured();

@@ -71,7 +71,7 @@ Remedy remedy_for(const ConnectionStatus& connection, const MirrorStatus& mirror
     case ConnectionFailure::Kind::unproven:
       return {
           fmt::format("check that this address is a member's; if its cluster was restored or "
-                      "replaced, {}",
+                      "replaced, or has forgotten this satellite, {}",
                       enrol_again)};
     case ConnectionFailure::Kind::dropped:
       return remedy_for(mirror.problem);
