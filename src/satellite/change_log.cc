@@ -41,10 +41,12 @@ void ChangeLog::unfollow(const Topic& followed) {
 void ChangeLog::on_stored(std::span<const ports::Change> changes) {
   if (topics_.empty()) return;
   if (!std::exchange(are_topics_linked_, true)) link_topics();
+  // A stub is no change. But it may have overwritten its own record, which is then logged instead.
+  const bool has_stubs = std::ranges::any_of(changes, &ports::Change::is_stubbing);
   for (const auto& change : changes) {
     if (!change.is_write() || change.is_stubbing) continue;
     if (change.is_ours) own_writes_up_to_ = change.after.made().hlc;
-    if (!change.is_overwritten) add(change);
+    if (!change.is_overwritten || has_stubs) add(change);
   }
   if (bytes_ > limits::log_bytes_max) make_space();
   if (!std::exchange(has_useless_topic_, false)) return;

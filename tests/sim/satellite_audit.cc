@@ -140,9 +140,11 @@ void SatelliteRun::compare_reads(Shop& shop, Invariant invariant, std::function<
       expiries.emplace(core::key_for_users(key), record.head.expiry_ms);
     }
   }
+  const auto quiet_since = quiet_since_;
   const auto judge = [=, this, &shop, scope = shop.satellite->scope()](const KeyReadings& ours,
                                                                        const KeyReadings& theirs) {
-    if (!quiet_since_ || shop.satellite->scope() != scope) return;
+    // On a slow disk, the satellite's reading can outlast a whole undo.
+    if (quiet_since_ != quiet_since || shop.satellite->scope() != scope) return;
     ++reports_checked_;
     for (const auto& [key, reading] : ours) {
       const auto other = theirs.find(key);
@@ -220,7 +222,8 @@ void SatelliteRun::heal() {
   }
 }
 
-// A satellite that has written while its clock was ahead keeps that lead for a while, as a member does.
+// A satellite that has written while its clock was ahead keeps that lead for a while, as a member
+// does.
 void SatelliteRun::wait_out_leads() {
   timeline_.run_until(timeline_.time() + 5s);
   std::int64_t lead_ms = 0;

@@ -47,6 +47,18 @@ TEST_CASE("a write is logged under each prefix that has its key") {
   CHECK_FALSE(all.has_news_after(log.end()));
 }
 
+TEST_CASE("a record that becomes a stub in the batch of its write is logged") {
+  Log log;
+  const auto& topic = log.open("p");
+  const auto start = log.end();
+  const auto key = core::encode_key("p:1");
+  const ports::Change changes[] = {
+      {.kind = ports::Change::Kind::write, .is_overwritten = true, .key = key},
+      {.kind = ports::Change::Kind::write, .is_stubbing = true, .key = key}};
+  log.on_stored(changes);
+  CHECK(Log::keys_after(start, {&topic}) == "p:1 ");
+}
+
 TEST_CASE("a new topic has a gap for every earlier position") {
   Log log;
   const auto before = log.end();
