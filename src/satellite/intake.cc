@@ -253,8 +253,10 @@ void Intake::keep(const core::Bytes& key, const core::RecordHead& ours) {
   findings.keep(ours.made().hlc);
   const bool is_purged_there =
       ours.made().hlc <= download_.horizon && ours.made().hlc > download_.removable_up_to;
-  const bool is_live = ours.is_live(download_.conversation.host.now_ms());
-  if (is_purged_there && is_live && findings.shortfall == Shortfall::none)
+  // An expired TTL record still hides data that the members can read.
+  const bool affects_readers = ours.is_live(download_.conversation.host.now_ms()) ||
+                               (core::is_ttl_record(key) && ours.expiry_ms != 0);
+  if (is_purged_there && affects_readers && findings.shortfall == Shortfall::none)
     findings.shortfall = Shortfall::unconfirmed_deletes;
   if (outer_ == nullptr) return;
   const auto held = outer_->by_base.find(core::key_for_users(key));

@@ -130,6 +130,7 @@ struct Fleet : testing::FakePair {
   // Runs before the upstream gets a request, and after the satellite has got its reply.
   std::function<void(const satellite::Request&)> before_request = [](const auto&) {};
   std::function<void()> after_reply = [] {};
+  std::function<void(satellite::Reply&)> change_reply = [](auto&) {};
 
   Fleet() {
     start();
@@ -183,6 +184,7 @@ struct Fleet : testing::FakePair {
       } else if (!upstream->satellite_messages.empty()) {
         auto message = std::move(upstream->satellite_messages.front().message);
         upstream->satellite_messages.pop_front();
+        change_reply(std::get<satellite::Reply>(message));
         count(std::get<satellite::Reply>(message));
         shop.deliver(SatelliteMessageReceived{id, std::move(message)});
         after_reply();
@@ -494,6 +496,27 @@ TEST_CASE_FIXTURE(Fleet, "a key shows again if the members have purged the remov
   catch_up_with(a);
   CHECK(members_of(shop, "p:set") == "x");
   CHECK(status().records_removed == 1);
+}
+
+TEST_CASE_FIXTURE(Fleet, "a satellite that must keep a purged TTL is not in sync") {
+  add(a, "p:set", "x");
+  change(a, "p:set", [this](Collection& set) { set.amend(in(a, 30s)); });
+  catch_up_with(a);
+  lose_log();
+  change(a, "p:set", [](Collection& set) { set.amend(0); });
+  wait(until_purged, 1s);
+  change_reply = [](satellite::Reply& reply) {  // As after a join.
+    if (reply.watermarks) reply.watermarks->removable_up_to = {};
+  };
+  connect(a);
+  wait(5s);
+  REQUIRE(members_of(shop, "p:set") == "");
+  CHECK(status().shortfall == satellite::Shortfall::unconfirmed_deletes);
+
+  change_reply = [](auto&) {};
+  wait(2min);
+  CHECK(members_of(shop, "p:set") == "x");
+  CHECK(status().state == State::in_sync);
 }
 
 TEST_CASE_FIXTURE(Fleet, "a field stays while the upstream fetches a value that it had dropped") {
