@@ -12,6 +12,7 @@ import pathlib
 import re
 import resource
 import signal
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -20,6 +21,7 @@ import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 import expiry  # noqa: E402
+from against import in_pairs  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from redis_compare import row_of_benchmark  # noqa: E402
 
@@ -64,6 +66,16 @@ def cost_of(shop):
     return traffic() - before, shop.resident_bytes(), sum(path.stat().st_size for path in shop.data_dir.rglob("*") if path.is_file())
 
 
+def relative_speed(office, pairs=31):
+    """The median ratio of the rates of pipelined SETs, for keys that no satellite reads."""
+    def rate_of(node):
+        return float(row_of_benchmark(node.redis_port, 100_000, "-t", "SET", "-P", "16")["rps"])
+
+    with Cluster(count=0) as other:
+        control = other.add(index=100).start().wait_ready()
+        return statistics.median(ours / theirs for ours, theirs in in_pairs(rate_of, office, control, pairs))
+
+
 def measure_fleet(options, row):
     with Cluster(count=1) as cluster:
         office, crowded = cluster.nodes[0], options.satellites - options.daemons
@@ -99,6 +111,7 @@ def measure_fleet(options, row):
                 delays.append(seconds_until(lambda: crowd.probe == value and crowd.holders >= 0.99 * crowd.count and
                                             all(shop.redis("GET", "price:probe") == value.encode() for shop in shops), "a price"))
             row("a price reaches 99 % after, seconds, the slowest of 5", max(delays), 3)
+            row("SET's speed beside a node without satellites, percent", 100 * relative_speed(office), least=98)
             row("the office's peak memory, MiB", office.peak_bytes() / MIB, 400)
 
             office.stop()
@@ -146,7 +159,7 @@ def measure_writes(row, links=100, requests=10_000):
         stack.callback(crowd.process.kill)
         seconds_until(lambda: crowd.in_sync == links, "the downloads")
         linked = fewest(count_linked)
-        row(f"SET's speed with {links} satellites, outside their prefixes, percent", 100 * alone[0] / linked[0], least=98)
+        row(f"SET's speed by instructions, with {links} satellites, percent", 100 * alone[0] / linked[0], least=98)
         row("the same under a prefix that one of them reads", 100 * alone[1] / linked[1], least=98)
 
 
