@@ -277,7 +277,8 @@ bool SatelliteRun::check_records() {
     skip_(satellite::limits::comparison_interval);
     set_quiet(true);
     if (!await_sync()) return false;
-    if (std::ranges::all_of(shops_, is_equal)) return true;
+    // The comparison begins only when the open poll has ended, which already counts as in sync.
+    if (await(satellite::limits::poll_timeout, is_equal)) return true;
     if (purge_state() == before) break;
     timeline_.run_until(timeline_.time() + 1min);
   }
