@@ -273,7 +273,8 @@ def offline(cluster, office, shop, fast_time):
         contains(output(till, 1, "health") + output(till, 0, "status"), "NOT READY", "no link")
         assert "ready to serve clients" not in till.log()
         office.start().wait_healthy()
-        fast_time.wait_until(cluster, lambda: till.cli("health").returncode == 0, 600, "the first download")
+        till.wait_satellite()  # In real time, because it restarts when it has enrolled.
+        output(till, 0, "health")
         equal(till.redis("DBSIZE"), office.redis("DBSIZE") - len(office.redis("KEYS", "to:*")))
         fast_time.wait_until(cluster, lambda: shop.cli("doctor").returncode == 0, 600, "the new link")
 

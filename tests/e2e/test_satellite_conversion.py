@@ -148,6 +148,7 @@ with Cluster(count=3) as cluster:
         small.cli("cluster", "leave", "--yes", check=True)
         small.stop()
         small.start().wait_running()  # The start moves the log of writes into tables, so no space is freed later.
+        small.cli("cluster", "leave", "--yes", check=True)  # Waits until a member has confirmed the removal again.
         used_mib = shutil.disk_usage(small.data_dir).used >> 20
         subprocess.run(["mount", "-o", f"remount,size={used_mib + 7}m", small.data_dir], check=True)
         small.cli("join", office.satellite_invitation("shops"), check=True)
