@@ -108,7 +108,11 @@ LinkProblem Mirror::on_watermarks(Link& link, const Watermarks& watermarks) {
     has_unsaved_watermarks_ = true;
   };
   remember(state_.horizon, watermarks.horizon);
+  const auto known_join = state_.latest_join;
   remember(state_.latest_join, watermarks.latest_join);
+  // Dead records that the members have purged could hide what a returning host brings.
+  if (state_.latest_join > known_join && !state_.loaded.empty())
+    link.download.findings.keep(state_.latest_join);
   // A host that joins or returns brings records with old stamps. This satellite may have got them
   // from another member, and the upstream's completeness says nothing about them yet.
   const bool has_all_brought = watermarks.completeness > state_.latest_join;

@@ -519,6 +519,21 @@ TEST_CASE_FIXTURE(Fleet, "a satellite that must keep a purged TTL is not in sync
   CHECK(status().state == State::in_sync);
 }
 
+TEST_CASE_FIXTURE(Fleet, "after a join, a satellite removes the records that were purged before") {
+  add(a, "p:set", "x");
+  change(a, "p:set", [this](Collection& set) { set.amend(in(a, 10s)); });
+  catch_up_with(a);
+  wait(until_purged, 1s);
+  REQUIRE_FALSE(holds_the_same_records());
+  change_reply = [joined_at = core::Hlc::from_ms(in(a, 0s))](satellite::Reply& reply) {
+    if (reply.watermarks) reply.watermarks->latest_join = joined_at;
+  };
+  a.set("p:brought", "v");
+  a.del("p:other");
+  wait(until_purged, 1s);
+  CHECK(holds_the_same_records());
+}
+
 TEST_CASE_FIXTURE(Fleet, "a field stays while the upstream fetches a value that it had dropped") {
   const bool has_rule = with_and_without(Guard::placeholder_waits);
   const auto field = core::encode_element(core::encode_key("p:hash"), core::Kind::field, "f");
