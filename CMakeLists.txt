@@ -83,7 +83,7 @@ real_processes(tests/e2e
   QUICK backup_stream capture cli clocks compatibility concurrent_writes damaged_store deleted_values deletes_stay_deleted diff
     expulsion first_sync kill leave manual messages permissions purge redis_setups rotten_value secrets startup tutorial
     typed_tools upgrade users wait
-  BUSY against_redis demonstration healthy_load hostile memory memory_by_command power_loss strangers)
+  BUSY against_redis demonstration healthy_load hostile long_commands memory memory_by_command power_loss strangers)
 chaos(tests/chaos starlingd src/app/starlingd_main.cc)
 slow(sim.sim model.model sim.profiles sim.fleet sim.exemptions sim.star)
 source_rules(tools/tidy/selftest.py)
