@@ -47,6 +47,15 @@ def contains(text, *parts):
         assert part in text, f"{part!r} is not in {text!r}"
 
 
+def output(node, code, *words):
+    """Runs the CLI, requires this exit code, and returns all that it has printed. --show prints that, too."""
+    done = node.cli(*words)
+    equal(done.returncode, code, f"the exit code after {done.stdout}{done.stderr}")
+    if "--show" in sys.argv:
+        print(f"$ starling {' '.join(map(str, words))}\n{done.stdout}{done.stderr}")
+    return done.stdout + done.stderr
+
+
 def check_tree(node):
     """Each leaf, and with that the root, is what the stored records say; how many there are. Nobody writes."""
     wait_until(lambda: node.status()["root"], 60, f"a root of {node.name}")

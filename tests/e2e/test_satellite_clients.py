@@ -13,7 +13,7 @@ import threading
 import redis
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
-from checks import Checks, contains, equal  # noqa: E402
+from checks import Checks, contains, equal, output  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from fast_time import FastTime  # noqa: E402
 from resp import Connection  # noqa: E402
@@ -51,14 +51,6 @@ def error_of(node, *words):
 
 def cannot(action):
     return f"this satellite cannot {action} (scope shops)"
-
-
-def output(node, code, *words):
-    done = node.cli(*words)
-    equal(done.returncode, code, f"the exit code after {done.stdout}{done.stderr}")
-    if "--show" in sys.argv:
-        print(f"$ starling {' '.join(map(str, words))}\n{done.stdout}{done.stderr}")
-    return done.stdout + done.stderr
 
 
 def watcher(node, *words):

@@ -10,20 +10,12 @@ import sys
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 import browser as browsers  # noqa: E402
-from checks import Checks, contains, equal  # noqa: E402
+from checks import Checks, contains, equal, output  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from resp import ReplyError  # noqa: E402
 
 TIMEOUT = 60
 checks = Checks()
-
-
-def output(node, code, *words):
-    done = node.cli(*words)
-    equal(done.returncode, code, f"the exit code after {done.stdout}{done.stderr}")
-    if "--show" in sys.argv:
-        print(f"$ starling {' '.join(map(str, words))}\n{done.stdout}{done.stderr}")
-    return done.stdout + done.stderr
 
 
 def await_advice(node, *texts):
