@@ -51,6 +51,8 @@ rocksdb::DBOptions database_options(const Memory& memory, rocksdb::Env* env) {
   options.create_if_missing = true;
   options.create_missing_column_families = true;
   options.paranoid_checks = true;
+  // Nothing reads that file, and the error would hide that the disk is merely full.
+  options.fail_if_options_file_error = false;
   options.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;
   options.max_bgerror_resume_count = 0;  // A disk failure is final: no retry by RocksDB.
   // The only limit that ends a memtable, and with it a log: see is_log_full.

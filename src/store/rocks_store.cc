@@ -110,6 +110,7 @@ struct RocksStore::Impl {
   std::atomic<std::uint64_t> stale_rescued = 0;
   bool is_short = false;         // RocksDB does not compact by itself: see update_compaction_mode.
   std::uint64_t file_bytes = 0;  // See file_bytes_on().
+  std::atomic<bool> is_nearly_full = false;  // An append to the log may fail.
   const core::Duration resume_timeout;
   const std::uint64_t history_bytes;
   const std::uint64_t free_bytes_min;
@@ -565,6 +566,7 @@ void Impl::update_compaction_mode(const DiskUse& use) {
 // Blocks. The log ends with this, so it must be durable: see is_log_full.
 core::Result<void> Impl::flush_all() {
   const std::scoped_lock lock{writing};
+  if (want->is_there) return {};  // See RocksStore::sync. The recovery flushes everything.
   STARLING_TRY(result_of(db->SyncWAL(), path));
   const auto status = db->Flush({}, families);
   if (!status.ok() && !want->note(status)) return failure(status, path);
@@ -643,10 +645,16 @@ core::Result<void> RocksStore::write_blocking(const ports::Batch& batch) {
 }
 
 core::Result<void> RocksStore::sync() {
-  STARLING_TRY(impl_->await_space());
-  // A failed sync is final, whatever the reason: the kernel may have marked the lost pages clean,
-  // and a second call would falsely succeed.
-  return result_of(impl_->db->SyncWAL(), impl_->path);
+  for (;;) {
+    STARLING_TRY(impl_->await_space());
+    // RocksDB cannot sync a log after a failed append, so none may fail between here and the sync.
+    std::unique_lock lock{impl_->writing, std::defer_lock};
+    if (impl_->is_nearly_full) lock.lock();
+    if (impl_->want->is_there) continue;
+    // A failed sync is final, whatever the reason: the kernel may have marked the lost pages clean,
+    // and a second call would falsely succeed.
+    return result_of(impl_->db->SyncWAL(), impl_->path);
+  }
 }
 
 core::Result<void> RocksStore::checkpoint(const std::string& folder) const {
@@ -664,6 +672,7 @@ DiskUse RocksStore::measure_disk() {
   use.is_out_of_space = impl_->want->is_there;
   use.is_stuck = impl_->is_stuck(use);
   use.needed_bytes = impl_->needed_bytes();
+  impl_->is_nearly_full = use.total_bytes != 0 && use.free_bytes < use.needed_bytes;
   impl_->update_compaction_mode(use);
   use.is_short = impl_->is_short;
   if (use.is_short) {

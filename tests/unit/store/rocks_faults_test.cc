@@ -232,6 +232,31 @@ TEST_CASE("after background work has found the disk full, the store goes on with
   CHECK(faulty.has(1));
 }
 
+TEST_CASE("the store goes on if the disk fills at any step of freeing space") {
+  constexpr std::size_t large = 20'000;  // Such values lie in blob files, which are rewritten.
+  for (int appends_allowed = 0;; ++appends_allowed) {
+    CAPTURE(appends_allowed);
+    Faulty faulty;
+    for (std::uint64_t number = 1; number <= 3; ++number)
+      REQUIRE(faulty.store->write_blocking(Faulty::batch(number, large)).has_value());
+    faulty.open();
+    ports::Batch removal;
+    removal.removals.push_back({core::encode_key("2"), make_value(2, make_noise(large, 2)).head});
+    REQUIRE(faulty.store->write_blocking(removal).has_value());
+
+    faulty.disk.orders().set([left = appends_allowed](Act act, const std::string&) mutable {
+      return act == Act::append && --left < 0 ? IOStatus::NoSpace("no room") : IOStatus::OK();
+    });
+    const auto freed = faulty.store->free_space(true);
+    REQUIRE_MESSAGE(freed.has_value(), (freed ? "" : freed.error().detail));
+    if (faulty.disk.orders().refused == 0) break;
+    faulty.heal();
+    REQUIRE(faulty.store->write_blocking(Faulty::batch(4)).has_value());
+    REQUIRE(faulty.store->sync().has_value());
+    CHECK((faulty.has(1) && !faulty.has(2) && faulty.has(3) && faulty.has(4)));
+  }
+}
+
 TEST_CASE("if RocksDB does not go on although the disk has space, the store says so") {
   Faulty faulty;
   faulty.store.reset();
