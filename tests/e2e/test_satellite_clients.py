@@ -262,7 +262,8 @@ def offline(cluster, office, shop, fast_time):
         till = cluster.add("till").start(peers__join=invitation).wait_running()
         equal(error_of(till, "GET", "price:7"), "LOADING Redis is loading the dataset in memory")
         equal((till.http("/readyz"), client(till).info()["loading"]), ((503, "it has not reached an upstream yet\n"), 1))
-        contains(output(till, 1, "health") + output(till, 0, "status"), "NOT READY", "no link")
+        contains(output(till, 1, "health") + output(till, 0, "status"), "NOT READY", office.peer_address)
+        wait_until(lambda: "no link" in output(till, 0, "status"), TIMEOUT, "the first failed attempt")
         assert "ready to serve clients" not in till.log()
         office.start().wait_healthy()
         till.wait_satellite()  # In real time, because it restarts when it has enrolled.

@@ -124,7 +124,8 @@ satellite::ConnectionStatus UpstreamService::status() const {
   }
   if (attempt_ && attempt_->caller.link) return attempt_->caller.link->status();
   using enum satellite::ConnectionStatus::State;
-  return {.state = attempt_ ? enrolling : no_invitation};
+  if (!attempt_) return {.state = no_invitation};
+  return {.state = enrolling, .addresses = addresses_for(attempt_->invitation)};
 }
 
 void UpstreamService::save(const SatelliteEnrolment& enrolment, Saved done) {
@@ -279,19 +280,22 @@ void UpstreamService::enrol(const identity::SatelliteInvitation& invitation, nod
   });
 }
 
+std::vector<std::string> UpstreamService::addresses_for(
+    const identity::SatelliteInvitation& invitation) const {
+  const auto& configured = parts_.settings.peers.upstream;
+  return configured.empty() ? invitation.addresses() : configured;
+}
+
 core::Result<void> UpstreamService::show_invitation() {
   const auto& invitation = attempt_->invitation;
-  const auto& configured = parts_.settings.peers.upstream;
   auto hello = parts_.hello;
   hello.wanted_name = satellite_name_for(parts_.settings.name);
-  attempt_->caller =
-      STARLING_TRY(call(attempt_->key,
-                        {.credential = invitation,
-                         .addresses = configured.empty() ? invitation.addresses() : configured,
-                         .hello = std::move(hello)},
-                        {.on_granted = std::bind_front(&UpstreamService::on_enrolled, this),
-                         .on_failed = std::bind_front(&UpstreamService::on_enrolment_failed, this),
-                         .sink = {}}));
+  attempt_->caller = STARLING_TRY(call(
+      attempt_->key,
+      {.credential = invitation, .addresses = addresses_for(invitation), .hello = std::move(hello)},
+      {.on_granted = std::bind_front(&UpstreamService::on_enrolled, this),
+       .on_failed = std::bind_front(&UpstreamService::on_enrolment_failed, this),
+       .sink = {}}));
   return {};
 }
 

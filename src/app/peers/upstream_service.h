@@ -79,6 +79,7 @@ class UpstreamService {
   std::optional<identity::SatelliteInvitation> configured_invitation() const;
   void enrol_configured();
   void enrol(const identity::SatelliteInvitation& invitation, node::OnReply answer);
+  std::vector<std::string> addresses_for(const identity::SatelliteInvitation& invitation) const;
   core::Result<void> show_invitation();
   void on_enrolment_failed(const satellite::ConnectionFailure& failure);
   void on_enrolled(const wire::SatelliteAnswer& granted, const std::string& address);
