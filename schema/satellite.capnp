@@ -147,7 +147,7 @@ struct Reply {
   hlc @0 :UInt64;
   # The upstream's time, read after the records.
   watermarks @1 :Watermarks;
-  # In the first reply of a link, with each Fetched, and otherwise once a minute.
+  # In the first reply of a link, with each Fetched and each new horizon, and otherwise once a minute.
   body :union {
     divided @2 :Diff.Divided;
     matched @3 :Matched;

@@ -112,6 +112,7 @@ enum class Meta : std::uint8_t {
   followed,   // The versions of specifications that this node follows: policy/member_report.h.
   history,    // What is missing from the local history: history/ledger.h.
   satellite,  // The scope and downloads of a satellite: satellite/saved_state.h.
+  last_placeholder,  // 8 bytes: replica::Storage::last_placeholder_at.
 };
 
 // A saved leaf of the tree, as encoded by merkle/saved_leaf.h.

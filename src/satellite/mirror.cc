@@ -272,6 +272,11 @@ bool Mirror::on_changed(Link& link, Changed changed) {
     link.next_poll_at = clock_.instant() + limits::poll_pause;
   link.intake.emplace(link.download, nullptr);
   if (core::holds(core::Guard::gap_compared)) to_compare_ |= changed.gaps;
+  // A returning host has brought these. A dead record that the members have purged may hide them.
+  for (const auto& [key, record] : changed.records) {
+    if (record.head.made().hlc <= link.download.horizon)
+      to_compare_ |= static_cast<Prefixes>(1U << *state_.scope->prefix_of(key));
+  }
   // The upstream stores a replacement after its elements, so they are in the log before it.
   const bool has_elements = changed.is_at_end && is_complete();
   for (auto& record : std::exchange(changed.records, {}))

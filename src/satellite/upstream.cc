@@ -387,18 +387,17 @@ void Upstream::send(LinkId id, Link& link, const Watermarks& watermarks, Reply::
     link.next_poll_at = link.was_at_end ? now + limits::poll_pause : now;
   }
   // The watermarks are a sixth of an idle link's traffic.
-  const bool is_due =
-      !link.watermarks_sent_at || now >= *link.watermarks_sent_at + limits::watermarks_pause;
-  const bool has_other_date = watermarks.epoch_ms != link.epoch_sent_ms ||
+  const bool is_due = !link.watermarks_sent_at || watermarks.horizon != link.sent.horizon ||
+                      now >= *link.watermarks_sent_at + limits::watermarks_pause;
+  const bool has_other_date = watermarks.epoch_ms != link.sent.epoch_ms ||
                               watermarks.lead_ms > std::uint64_t{core::limits::clock_close_ms};
   Reply reply{.hlc = clock_.hlc(), .body = std::move(body)};
   // These two tell which records are absent, and the watermarks tell why.
   const bool shows_absence =
       std::holds_alternative<Fetched>(reply.body) || std::holds_alternative<Matched>(reply.body);
   if (is_due || has_other_date || shows_absence) {
-    reply.watermarks = watermarks;
+    reply.watermarks = link.sent = watermarks;
     link.watermarks_sent_at = now;
-    link.epoch_sent_ms = watermarks.epoch_ms;
   }
   callbacks_.send(id, std::move(reply));
 }

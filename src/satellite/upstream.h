@@ -64,7 +64,7 @@ class Upstream {
     core::Instant asked_at{};
     core::Instant next_poll_at{};  // No poll is answered earlier.
     std::optional<core::Instant> watermarks_sent_at{};
-    std::uint64_t epoch_sent_ms = 0;
+    Watermarks sent{};
     // A backlog is sent in rounds, each of which has every changed key once. Later changes wait for
     // the next round, so keys that are rewritten all the time cannot keep the others back.
     LogPosition round_end = 0;

@@ -59,8 +59,9 @@ class SetAside {
     ports::Batch batch;
     batch.meta = {{ports::Meta::clock_lease, core::little_endian(bound_.value)},
                   {ports::Meta::clock, clock.encode()}};
-    // Node time would resume above these, too.
-    for (const auto name : {ports::Meta::acknowledged, ports::Meta::completeness}) {
+    // Node time would resume above the first two, and others would wait for the third.
+    for (const auto name :
+         {ports::Meta::acknowledged, ports::Meta::completeness, ports::Meta::last_placeholder}) {
       const auto stored = STARLING_TRY(store_.read_meta(name));
       const auto time = core::from_little_endian(stored.value_or(core::Bytes{}));
       batch.meta.emplace_back(name, core::little_endian(std::min(time, bound_.value)));

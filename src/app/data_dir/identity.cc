@@ -132,6 +132,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.run_gaps = facts.bytes(ports::Meta::run_gaps);
   persisted.purge_progress = facts.bytes(ports::Meta::purge_progress);
   persisted.last_write = {facts.number(ports::Meta::last_write)};
+  persisted.last_placeholder_at = {facts.number(ports::Meta::last_placeholder)};
   persisted.handed_over_to = {facts.number(ports::Meta::handed_over)};
   persisted.left_as = {facts.number(ports::Meta::left_as)};
   persisted.ledger = facts.bytes(ports::Meta::history);

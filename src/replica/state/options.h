@@ -88,6 +88,7 @@ struct Persisted {
   std::vector<core::Stamp> stored_writes{};  // See StoredWrites.
   core::Bytes run_gaps{};                    // See Meta::run_gaps.
   core::Hlc last_write{};                    // See Meta::last_write.
+  core::Hlc last_placeholder_at{};           // See Meta::last_placeholder.
   core::NodeId handed_over_to{};             // See Meta::handed_over.
   core::Bytes ledger{};                      // See Meta::history.
   core::Bytes clock{};                       // See Meta::clock.

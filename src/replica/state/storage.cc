@@ -23,6 +23,7 @@ Storage::Storage(const Options& options_, const Persisted& persisted, const port
                 options.horizon_step_seconds},
       max_ttl{persisted.max_ttl_seconds, records.live_records()[core::documents] > 0},
       disk{options.disk},
+      last_placeholder_at{persisted.last_placeholder_at},
       clock_{clock},
       on_recount_needed_{std::move(on_recount_needed)} {
   stability.recall_acknowledged(persisted.acknowledged);

@@ -172,8 +172,8 @@ class Storage {
   Counters counters;
   // Every member runs release 0.5 or later, according to the committed roster.
   bool are_all_upgraded = false;
-  // When this process last found that it had dropped a value which is live again (crdt/stub.h).
-  core::Hlc last_placeholder_at{};
+  // When this node last found that it had dropped a value which is live again (crdt/stub.h).
+  core::Hlc last_placeholder_at;
   // Keys being copied in parts. Peers' records for them are refused, and arrive later by repair.
   std::set<core::Bytes, std::less<>> isolated_keys;
   // On a satellite: the local databases, and up to where LocalPurger removes their dead records.

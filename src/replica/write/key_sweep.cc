@@ -6,6 +6,7 @@
 
 #include "core/guards.h"
 #include "core/limits.h"
+#include "core/little_endian.h"
 #include "crdt/stub.h"
 #include "replica/limits.h"
 #include "replica/write/stream.h"
@@ -182,7 +183,9 @@ void KeySweep::drop_if_revived(core::BytesView element, const core::Generation& 
   if (!core::holds(core::Guard::revived_stub_tombstone)) return transaction_.remove(element, {});
   collection_.replace_by_tombstone(element);
   auto& storage = open_.storage();
-  storage.last_placeholder_at = open_.clock().hlc();
+  const auto now = open_.clock().hlc();
+  if (std::exchange(storage.last_placeholder_at, now) != now)
+    storage.records.write_meta(ports::Meta::last_placeholder, core::little_endian(now.value));
   // The horizon may have passed the placeholder already. A dropped attempt only delays purges.
   if (storage.stability.on_placeholder()) {
     storage.records.write_meta(ports::Meta::purge_progress,

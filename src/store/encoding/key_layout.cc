@@ -64,8 +64,9 @@ constexpr MetaName meta_names[] = {
     {ports::Meta::followed, "followed"},
     {ports::Meta::history, "history"},
     {ports::Meta::satellite, "satellite"},
+    {ports::Meta::last_placeholder, "last_placeholder"},
 };
-static_assert(std::size(meta_names) == std::to_underlying(ports::Meta::satellite) + 1);
+static_assert(std::size(meta_names) == std::to_underlying(ports::Meta::last_placeholder) + 1);
 static_assert(std::ranges::is_sorted(meta_names, {}, &MetaName::meta));
 
 }

@@ -109,6 +109,7 @@ void restart(FakeHost& host, const NodeOptions& options, testing::FakeStore stor
   persisted.clock_lease = timestamp(ports::Meta::clock_lease);
   persisted.horizon = timestamp(ports::Meta::horizon);
   persisted.completeness = persisted.acknowledged = timestamp(ports::Meta::completeness);
+  persisted.last_placeholder_at = timestamp(ports::Meta::last_placeholder);
   persisted.roster = store.meta.at(ports::Meta::roster);
   persisted.satellite = store.meta[ports::Meta::satellite];
   const auto now = host.now;
@@ -519,6 +520,28 @@ TEST_CASE_FIXTURE(Fleet, "a satellite that must keep a purged TTL is not in sync
   CHECK(status().state == State::in_sync);
 }
 
+TEST_CASE_FIXTURE(Fleet, "a purged TTL does not silently hide what a returning host brings") {
+  add(a, "p:set", "x");
+  change(a, "p:set", [this](Collection& set) { set.amend(in(a, 10s)); });
+  catch_up_with(a);
+  const auto member_of = [](core::BytesView name) {
+    return core::encode_element(core::encode_key("p:set"), core::Kind::member, name);
+  };
+  auto offline_write = a.store.records.at(member_of("x"));
+  offline_write.head.stamp.origin = {7};
+  wait(until_purged, 1s);
+  REQUIRE_FALSE(a.store.records.contains(member_of("x")));
+
+  change_reply = [&](satellite::Reply& reply) {
+    if (reply.watermarks) reply.watermarks->removable_up_to = {};
+    auto* const changed = std::get_if<satellite::Changed>(&reply.body);
+    if (changed != nullptr) changed->records.push_back({member_of("y"), offline_write});
+  };
+  wait(25s);
+  REQUIRE(members_of(shop, "p:set") == "");
+  CHECK(status().state != State::in_sync);
+}
+
 TEST_CASE_FIXTURE(Fleet, "after a join, a satellite removes the records that were purged before") {
   add(a, "p:set", "x");
   change(a, "p:set", [this](Collection& set) { set.amend(in(a, 10s)); });
@@ -535,7 +558,9 @@ TEST_CASE_FIXTURE(Fleet, "after a join, a satellite removes the records that wer
 }
 
 TEST_CASE_FIXTURE(Fleet, "a field stays while the upstream fetches a value that it had dropped") {
+  bool restarts_meanwhile = false;
   const bool has_rule = with_and_without(Guard::placeholder_waits);
+  SUBCASE("after a restart of the upstream") { restarts_meanwhile = true; }
   const auto field = core::encode_element(core::encode_key("p:hash"), core::Kind::field, "f");
   change(a, "p:hash", [this](Collection& hash) {
     hash.put(Type::hash, {"f", core::Bytes(1000, 'v')});
@@ -553,6 +578,12 @@ TEST_CASE_FIXTURE(Fleet, "a field stays while the upstream fetches a value that 
   for (int step = 0; step < 1000 && !has_placeholder(); ++step) pass(10ms, 10ms);
   partition();
   REQUIRE(has_placeholder());
+  if (restarts_meanwhile) {
+    lose_log();
+    restart(a, FakeHost::options_of(1), a.store);
+    wait(1min);
+    connect(a);
+  }
   wait(1min);
   CHECK(shop.store.records.at(field).head.tombstone != has_rule);
 
