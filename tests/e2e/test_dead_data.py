@@ -52,6 +52,7 @@ class Story:
         self.closed = site.add("closed", 13, is_behind_nat=True)
         self.expected = {}  # key -> value, or None after a delete
         self.sales = 0
+        self.small_id = None
 
     def close_a_shop(self):
         for node in self.site.nodes:
@@ -95,13 +96,20 @@ class Story:
         began, old_id = self.fast.now(), self.small.status()["id"]
         self.wait(lambda: self.sell() is None and self.small.redis("GET", "price") == b"new", RECOVERS_WITHIN, self.describe)
         self.wait(self.are_all_in_sync(), began + RECOVERS_WITHIN - self.fast.now(), self.describe)
-        print(f"      recovered in {(self.fast.now() - began) / 60:.1f} minutes,",
-              "under its old id" if self.small.status()["id"] == old_id else "under a new id", flush=True)
+        minutes = (self.fast.now() - began) / 60
+        # The members may have decided to remove the shop just before it caught up. It then restarts under a new id.
+        self.wait(self.is_verified, 300, self.describe)
+        print(f"      recovered in {minutes:.1f} minutes,", "under its old id" if self.small_id == old_id else "under a new id", flush=True)
+
+    def is_verified(self):
+        if not self.small.is_ready() or not are_in_sync([node.status() for node in self.running()], 0):
+            return False
         for node in self.running():
             equal([key for key, value in self.expected.items() if node.redis("GET", key) != value], [], f"wrong keys on {node.name}")
             equal(node.redis("DBSIZE"), sum(map(bool, self.expected.values())), f"keys on {node.name}")
             equal(node.status()["rescued_records"], 0, f"unsent records on the rescue list of {node.name}")
-        equal(self.sell(), None, "a sale after the recovery")
+        self.small_id = self.small.status()["id"]
+        return self.sell() is None
 
     def describe(self):
         status = self.small.status()
@@ -136,6 +144,7 @@ class Story:
         """The limit is in the time of the nodes. A node closes its connections when it changes its id."""
         began = self.fast.now()
         while self.fast.now() < began + stretched(seconds):
+            assert self.small.is_running(), f"the small shop has exited:\n{self.small.log_tail()}"
             with contextlib.suppress(OSError, ReplyError):
                 self.fast.sleep(self.site, 5)
                 if condition():
