@@ -62,6 +62,8 @@ const std::set<Guard> not_told{
     Guard::ttl_leaves_last, Guard::ttl_stays_for_kept, Guard::upstream_horizon,
     Guard::horizon_is_saved, Guard::kept_compared_again, Guard::gap_compared,
     Guard::absent_compared, Guard::shares_replaced,
+    // See tests/unit/node/uploads_test.cc.
+    Guard::upload_synced, Guard::old_upload_first, Guard::receipt_waits, Guard::position_known,
     // See past_test.cc.
     Guard::row_of_delete, Guard::row_of_late_loser, Guard::row_of_dead_arrival, Guard::row_of_swept,
     Guard::row_of_ended, Guard::row_of_purged_ttl, Guard::trace_of_base, Guard::past_shares_joined,
