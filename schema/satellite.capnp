@@ -7,7 +7,9 @@
 #   satellite   SatelliteHello
 #   member      SatelliteAnswer. Unless it admits an enrolled satellite, the connection ends here
 #   satellite   Request
-#   member      Reply, and so on. A Request before the end of the previous Reply ends the link
+#   member      Reply, and so on
+#
+# Downloads and uploads each have a *lane*. A second open request in one lane ends the link.
 #
 # A message is sent as frames of at most 16 KiB: any number of the kind "part", then one of the kind
 # "end". Short messages are packed, and requests and replies may be compressed, as between members.
@@ -69,6 +71,11 @@ struct Scope {
   # At most 16 prefixes of users' keys, each of at most 512 bytes. Sorted; none contains another.
   localDatabases @4 :UInt16;
   # Bit n: database n never leaves the satellite.
+  streams @5 :List(Item);
+  # The users' keys of the streams that it sends. Sorted. They count as prefixes for both limits.
+  keepMs @6 :UInt64;
+  # How long it keeps an entry after its delivery.
+  bytesPerDay @7 :UInt64;
 }
 
 struct Rule {
@@ -108,7 +115,7 @@ struct SatelliteAnswer {
 # ---- requests ------------------------------------------------------------------------------------
 
 struct Request {
-  # At most 256 KiB. A key or range outside the scope ends the link.
+  # At most 3 MiB; only uploads exceed 256 KiB. A key or range outside the scope ends the link.
   union {
     divide @0 :Diff.Divide;
     match @1 :Diff.Match;
@@ -116,6 +123,10 @@ struct Request {
     fetch @2 :Fetch;
     poll @3 :Poll;
     hurry @4 :Hurry;
+    # The lane of uploads.
+    resume @5 :Resume;
+    upload @6 :Upload;
+    leave @7 :Leave;
   }
 }
 
@@ -140,6 +151,37 @@ struct Hurry {
   # Sets `wantsReply` in the open Poll, if there is one. It has no reply, and may be sent at any time.
 }
 
+struct Resume {
+  # Once for each link, before any Upload. Answered by Resumed, which can take ten seconds.
+}
+
+struct UploadedEntry {
+  idMs @0 :UInt64;
+  idSequence @1 :UInt64;
+  # The satellite's id for the entry.
+  payload @2 :Data;
+  # Eight zero bytes, then each name and value with its length: one byte, or 255 and four more.
+}
+
+struct StreamEntries {
+  stream @0 :UInt8;
+  # An index into the scope's streams.
+  lastOrdinal @1 :UInt64;
+  # How many entries the satellite's stream had ever had with the last of these.
+  entries @2 :List(UploadedEntry);
+}
+
+struct Upload {
+  # At most 256 entries in all. Answered by Uploaded, which the scope's rate can delay.
+  streams @0 :List(StreamEntries);
+  entriesLeft @1 :UInt64;
+  # The satellite's backlog after this upload.
+}
+
+struct Leave {
+  # The member removes the satellite, and ends the link. There is no reply.
+}
+
 # ---- replies -------------------------------------------------------------------------------------
 
 struct Reply {
@@ -147,13 +189,15 @@ struct Reply {
   hlc @0 :UInt64;
   # The upstream's time, read after the records.
   watermarks @1 :Watermarks;
-  # In the first reply of a link, with each Fetched and each new horizon, and otherwise once a minute.
+  # In the first download of a link, with each Fetched and each new horizon, and otherwise once a minute.
   body :union {
     divided @2 :Diff.Divided;
     matched @3 :Matched;
     fetched @4 :Fetched;
     changed @5 :Changed;
     declined @6 :Declined;
+    resumed @7 :Resumed;
+    uploaded @8 :Uploaded;
   }
 }
 
@@ -200,6 +244,37 @@ struct Changed {
   # Bit n: the log cannot tell what has changed under the nth prefix of the scope.
   hasMore @4 :Bool;
   # Changes after `position` have been logged.
+}
+
+struct StreamPosition {
+  # The last entry that the members have of one stream. Zero: they have none.
+  idMs @0 :UInt64;
+  idSequence @1 :UInt64;
+  ordinal @2 :UInt64;
+}
+
+struct Resumed {
+  positions @0 :List(StreamPosition);
+  # One for each of the scope's streams.
+  inDoubt @1 :Bool;
+  onlyUpTo @2 :UInt64;
+  # If in doubt, this member has only the entries that another one had confirmed by this hlc.
+}
+
+enum UploadProblem {
+  # See src/satellite/upload_messages.h.
+  none @0;
+  rate @1;
+  unusableKey @2;
+  busy @3;
+  diskFull @4;
+}
+
+struct Uploaded {
+  # Whatever it does not name as refused is durable.
+  refusedStreams @0 :UInt16;
+  # Bit n: the nth of the scope's streams.
+  problem @1 :UploadProblem;
 }
 
 enum Reason {

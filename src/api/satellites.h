@@ -21,11 +21,15 @@ struct ListedScope {
   std::string name{};
   unsigned db = 0;
   std::vector<ScopePrefix> read{};
+  std::vector<ScopePrefix> send{};
+  std::uint64_t keep_ms = 0;
+  std::uint64_t bytes_per_day = 0;
   std::vector<unsigned> local_dbs{};
   std::vector<std::string> upstreams{};
   std::optional<std::uint64_t> forget_after_ms{};
   std::uint64_t satellites = 0;  // Without those that were removed.
-  STARLING_FIELDS(name, db, read, local_dbs, upstreams, forget_after_ms, satellites)
+  STARLING_FIELDS(name, db, read, send, keep_ms, bytes_per_day, local_dbs, upstreams,
+                  forget_after_ms, satellites)
 };
 
 struct ScopeList {
@@ -64,7 +68,12 @@ struct ListedSatellite {
   std::optional<std::uint64_t> last_contact_ms{};
   std::string invitation{};  // The id of the one that has admitted it.
   bool contested = false;    // A second host has claimed this name, and is refused.
-  STARLING_FIELDS(name, scope, state, member, release, last_contact_ms, invitation, contested)
+  bool uploads = false;      // Its scope lets it upload.
+  // How long ago, and what it then had left to send. Empty if it has never uploaded.
+  std::optional<std::uint64_t> last_upload_ms{};
+  std::optional<std::uint64_t> backlog_entries{};
+  STARLING_FIELDS(name, scope, state, member, release, last_contact_ms, invitation, contested,
+                  uploads, last_upload_ms, backlog_entries)
 };
 
 struct SatelliteList {

@@ -69,6 +69,29 @@ constexpr auto spellings(MirrorState) {
   return std::to_array<std::string_view>({"offline", "catching_up", "incomplete", "in_sync"});
 }
 
+struct StreamBacklog {
+  std::string stream{};
+  std::uint64_t entries = 0;
+  std::optional<std::int64_t> age_ms{};  // Of the oldest one.
+  STARLING_FIELDS(stream, entries, age_ms)
+};
+
+// What a satellite has yet to upload.
+struct Uploads {
+  std::uint64_t entries = 0;
+  std::optional<std::int64_t> age_ms{};  // Of the oldest write that waits. Null: none does.
+  std::vector<StreamBacklog> streams{};
+  // The present upstream has said what it holds. Otherwise the figures are from the last contact.
+  bool confirmed = false;
+  std::string problem{};  // A clause for people; empty: there is none.
+  std::optional<std::string> problem_key{};
+  bool needs_operator = false;  // Waiting will not solve the problem.
+  std::optional<std::int64_t>
+      last_upload_ms{};  // How long ago. Null: there was none since the start.
+  STARLING_FIELDS(entries, age_ms, streams, confirmed, problem, problem_key, needs_operator,
+                  last_upload_ms)
+};
+
 // What a satellite reports about itself.
 struct SatelliteStatus {
   Code<MirrorState> state{};
@@ -79,6 +102,7 @@ struct SatelliteStatus {
   std::optional<std::string> scope{};  // Null until it has reached an upstream.
   std::uint64_t database = 0;          // Of the prefixes.
   std::vector<std::string> read{};
+  std::vector<std::string> send{};
   std::vector<std::string> loading{};  // The prefixes whose first download has not ended.
   std::vector<std::uint64_t> local_databases{};
   std::optional<std::string> upstream{};  // The name of the linked member.
@@ -86,12 +110,19 @@ struct SatelliteStatus {
   // The time since the data was last known to equal the upstream's. Null: it never was.
   std::optional<std::int64_t> data_age_ms{};
   std::uint64_t records_stored = 0;  // Since the start.
+  std::optional<Uploads> uploads{};  // Null if it has nothing that is uploaded.
   STARLING_FIELDS(state, why_not_in_sync, needs_operator, refusal, name, scope, database, read,
-                  loading, local_databases, upstream, upstream_address, data_age_ms, records_stored)
+                  send, loading, local_databases, upstream, upstream_address, data_age_ms,
+                  records_stored, uploads)
 
   bool is_in_sync() const { return state == MirrorState::in_sync; }
   // For readers who may not see the names of keys.
-  void hide_prefixes() { read = loading = {}; }
+  void hide_prefixes() {
+    read = send = loading = {};
+    if (!uploads) return;
+    uploads->streams = {};
+    uploads->problem_key = {};
+  }
 };
 
 // The fields of a status that are not metrics.

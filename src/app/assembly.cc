@@ -106,7 +106,7 @@ struct Assembly::Impl final : resp::World {
   bool is_satellite() const override { return node->mirror() != nullptr; }
   const satellite::Scope* scope() const override { return node->mirror()->scope().get(); }
   satellite::Access access_to(core::Space database, core::BytesView key) const override {
-    return node->mirror()->access_to(database, key);
+    return node->access_to(database, key);
   }
   std::vector<policy::PopPermissions> pop_permissions_of_others() const override;
   std::optional<std::string> scope_in(core::Space database) const override {
@@ -646,6 +646,11 @@ node::Status Assembly::Impl::status() const {
   auto status = node->status(loop.now());
   status.join_problem = seeds->problem();
   status.denying_seed = seeds->denying_seed();
+  if (is_satellite() && status.leave.state == node::LeaveState::awaiting_removal &&
+      upstream->status().failure.refusal == satellite::Refusal::removed) {
+    status.leave = {.state = node::LeaveState::removed,
+                    .text = "this satellite has uploaded everything, and has left the cluster"};
+  }
   return status;
 }
 

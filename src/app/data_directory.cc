@@ -23,7 +23,8 @@ const char* advice_for_lost_store(const std::string& data_dir) {
   const auto enrolment = read_enrolment(data_dir);
   if (enrolment && enrolment->answer) {
     return ". Move everything except the file named satellite out of the directory, and restart. "
-           "This satellite then downloads its scope again, and its local databases are empty";
+           "This satellite then downloads its scope again. Its local databases, and whatever it "
+           "had not uploaded, are lost";
   }
   return ". Move the directory aside and restart, then run starling invite on another member and "
          "starling join here to copy the data from the cluster";

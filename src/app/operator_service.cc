@@ -253,7 +253,7 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::JoinRequest&
 }
 
 void OperatorService::on(const node::ReplyTo& reply_to, const resp::SatelliteJoinRequest& request) {
-  parts_.upstream.join(reply_to.answer, request.invitation);
+  parts_.upstream.join(reply_to.answer, request.invitation, request.keeps_data);
 }
 
 void OperatorService::on(const node::ReplyTo& reply_to, const resp::TokenCommand& request) {

@@ -119,7 +119,7 @@ void SatelliteOffice::on_stored(std::span<const ports::Change> changes) {
       directory_.erase(key);
     }
     is_complete_ = directory_.size() < limits::satellite_documents_max;
-    needs_review_ |= !key.starts_with("link/");
+    needs_review_ |= !key.starts_with("link/") && !core::is_receipt(change.key);
   }
 }
 
@@ -202,6 +202,18 @@ void SatelliteOffice::enrol(transport::SatelliteApplicant applicant,
         fmt::format("admitted the satellite {} to the scope {} with the invitation {}", host.name,
                     host.scope, core::to_hex(host.invitation)));
     (*tell)(Refusal::none);
+  });
+}
+
+void SatelliteOffice::remove(const transport::SatellitePeer& peer, std::function<void()> done) {
+  // The name may have been given to another host since this link was last reviewed.
+  const auto known = find(peer.key);
+  if (!known || !known->grant || !check_may_change()) return done();
+  const auto change = directory_.remove(peer.name, false, circumstances());
+  if (!change) return done();
+  write(change->documents, false, [this, name = peer.name, done](bool is_durable) {
+    if (is_durable) log(core::Severity::info, "the satellite " + name + " has left");
+    done();
   });
 }
 

@@ -54,6 +54,7 @@ class SatelliteOffice final : public transport::SatelliteRegistry {
   std::optional<core::Bytes> answer_key_of(core::BytesView invitation) const override;
   void enrol(transport::SatelliteApplicant applicant,
              std::move_only_function<void(satellite::Refusal)> done) override;
+  void remove(const transport::SatellitePeer& peer, std::function<void()> done) override;
   std::optional<transport::KnownSatellite> find(core::BytesView key) const override;
   bool is_loaded() const override;
   void on_link_up(const transport::SatellitePeer& peer) override;

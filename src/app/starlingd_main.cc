@@ -109,7 +109,9 @@ int restore(int argc, char** argv) {
       "the node will join under a new id. If its cluster had other members, run starling invite on "
       "one of them and starling join --keep-data INVITATION here; only if all of them are lost, "
       "run: starling node adopt\n"
-      "after joining, if no other host is using the old id, run: starling cluster forget %s\n",
+      "after joining, if no other host is using the old id, run: starling cluster forget %s\n"
+      "unless the node rejoins, any satellite that was removed after this backup is admitted "
+      "again; check starling satellites list\n",
       restored->name.c_str(), starling::core::to_text(restored->node).c_str(), data_dir.c_str(),
       starling::core::to_text(restored->node).c_str());
   return 0;

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "text/numbers.h"
+#include "text/units.h"
 
 namespace starling::config {
 
@@ -15,13 +16,11 @@ inline constexpr std::uint64_t MiB = 1024 * KiB;
 inline constexpr std::uint64_t GiB = 1024 * MiB;
 inline constexpr std::uint64_t TiB = 1024 * GiB;
 
-// A whole number with a unit: "512B", "64KiB", "96MiB", "1GiB", "2TiB". The unit is required.
-std::optional<std::uint64_t> parse_size(std::string_view text);
 // "4MiB/s"
 std::optional<std::uint64_t> parse_rate(std::string_view text);
-// A whole number with a unit, in milliseconds: "10ms", "1s", "5m", "12h", "30d".
-std::optional<std::uint64_t> parse_milliseconds(std::string_view text);
+using text::parse_milliseconds;
 using text::parse_number;
+using text::parse_size;
 // "0660": octal permissions, of at most 0777.
 std::optional<unsigned> parse_mode(std::string_view text);
 // Whether `text` can name a node or a cluster: not empty, short, without control characters.

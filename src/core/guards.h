@@ -150,6 +150,12 @@ enum class Guard : std::uint8_t {
   absent_compared,      // and a logged record that is absent.
   shares_replaced,      // The shares of an upstream that is complete are not joined.
 
+  // ---- uploads of satellites
+  upload_synced,     // A satellite uploads only what is durable.
+  old_upload_first,  // A new link waits for the calls of the old one.
+  receipt_waits,     // A receipt counts only on a member that holds its writer's earlier writes,
+  position_known,    // and only for a satellite that holds the entry at its position.
+
   // ---- within one node
   value_hash,  // A record whose value does not match its hash counts as missing.
   last_of_them,

@@ -145,6 +145,13 @@ BytesView base_of_derived(BytesView derived);
 // end_of_prefix(begin_of_user_keys(P))).
 Bytes begin_of_user_keys(BytesView user_key, Space space = 0);
 
+// The documents that record what each satellite has uploaded (satellite/receipt.h). Unlike all
+// others, they change many times a second.
+inline constexpr BytesView receipts_prefix = "satellites/upload/";
+inline bool is_receipt(BytesView encoded) {
+  return space_of(encoded) == documents && encoded.substr(1).starts_with(receipts_prefix);
+}
+
 // All spaces, [begin, end). The tree covers nothing else.
 inline constexpr BytesView keys_begin = "u";
 inline constexpr BytesView keys_end = "\x88";

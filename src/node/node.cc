@@ -78,7 +78,8 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                  local_calls_},
                 persisted},
       clock_guard_{shared_, joining_},
-      satellites_{shared_, readiness_, clock_guard_, persisted, prng.fork("satellites")},
+      satellites_{shared_,      readiness_, clock_guard_,
+                  local_calls_, persisted,  prng.fork("satellites")},
       compares_{
           shared_, members_, neighbours_, surveys_, satellites_.mirror(), prng.fork("compares")},
       conflict_watch_{options.conflict_alarm} {
@@ -431,7 +432,18 @@ void Node::on(Restrict&& event) {
   sessions_.slow_down(event.slows_repair);
 }
 
+void Node::on(LocalWait&& event) {
+  auto* const uploader = satellites_.uploader();
+  uploader != nullptr ? uploader->on_wait(std::move(event)) : rumours_.on_wait(event);
+}
+
+void Node::on(LocalLeave&& event) {
+  auto* const uploader = satellites_.uploader();
+  uploader != nullptr ? uploader->on_leave(event) : handover_.on_leave(event);
+}
+
 void Node::on(LocalCancel&& event) {
+  if (auto* const uploader = satellites_.uploader()) uploader->on_cancel(event.client);
   local_calls_.on_cancel(event.client);
   compares_.on_client_gone(event.client);
   rumours_.on_cancel(event.client);
@@ -465,6 +477,7 @@ void Node::on(LocalAdmin&& event) {
                                    [this, answer] { out_.immediately(Reply{answer, Done{}}); });
       });
     case LocalAdmin::Act::stop: {
+      if (auto* const uploader = satellites_.uploader()) uploader->on_stopping();
       members_.leave();
       neighbours_.send_claims();
       rumours_.on_stopping();

@@ -125,8 +125,16 @@ class Node {
   // See LocalCalls::last_turn.
   std::uint64_t last_turn() const { return local_calls_.last_turn(); }
 
-  // The scope of a satellite, and what its clients may do with a key. Null on a member.
+  // It has the scope of a satellite. Null on a member.
   const satellite::Mirror* mirror() const { return satellites_.mirror(); }
+  // What the clients of a satellite may do with a key. Requires mirror().
+  satellite::Access access_to(core::Space database, core::BytesView user_key) const {
+    return satellites_.access_to(database, user_key);
+  }
+  // See Uploader::has_own_data.
+  bool has_data_to_upload() const {
+    return satellites_.uploader() != nullptr && satellites_.uploader()->has_own_data();
+  }
   // The satellites that are linked to this member. One whose `holds_up_to` has reached an earlier
   // result of change_log_end() has all writes that this member had stored by then.
   std::vector<satellite::LinkStatus> satellite_links() const { return satellites_.links(); }
@@ -172,7 +180,7 @@ class Node {
   void on(LocalScan&& event) { local_calls_.on_scan(std::move(event)); }
   void on(LocalConflicts&& event) { local_calls_.on_conflicts(std::move(event)); }
   void on(LocalCompare&& event) { compares_.on_compare(std::move(event)); }
-  void on(LocalWait&& event) { rumours_.on_wait(event); }
+  void on(LocalWait&& event);
   void on(LocalAwait&& event) {
     bounds_.on_await(std::move(event), sessions_.is_stale() || clock_guard_.may_be_off());
   }
@@ -188,7 +196,7 @@ class Node {
   void on(InvitationRevoked&& event) { joining_.on_invitation_revoked(std::move(event)); }
   void on(LocalForget&& event) { joining_.on_forget(event); }
   void on(LocalMeet&& event) { joining_.on_meet(event); }
-  void on(LocalLeave&& event) { handover_.on_leave(event); }
+  void on(LocalLeave&& event);
   void on(LocalFollowClock&& event) { clock_guard_.on_follow(event); }
   void on(WallClockChecked&& event) { clock_guard_.on_wall_checked(event); }
   void on(Welcomed&& event) { joining_.on_welcomed(std::move(event)); }

@@ -87,7 +87,9 @@ Status Node::status(core::Now now, Members members) {
   if (mirror() != nullptr) status.satellite = mirror()->status();
   if (status.satellite && status.is_running() && awaits_first_download(*status.satellite))
     status.readiness = Readiness::loading;
-  status.leave = handover_.status();
+  const auto* const uploader = satellites_.uploader();
+  if (uploader != nullptr) status.uploads = uploader->status();
+  status.leave = uploader != nullptr ? uploader->leave_status() : handover_.status();
   status.forgotten_by = readiness_.forgotten_by();
   status.first_sync = readiness_.progress();
   status.is_index_loaded = storage_.is_loaded();

@@ -8,6 +8,7 @@
 #include <tuple>
 #include <utility>
 
+#include "satellite/receipt.h"
 #include "text/words.h"
 
 namespace starling::policy {
@@ -43,13 +44,20 @@ SatelliteDocument revocation_of(InvitationDocument invitation, std::uint64_t now
 }
 
 // A satellite would lose the keys that only it holds.
-core::Result<void> check_local_databases(const ScopeDocument& before, const ScopeDocument& after) {
+core::Result<void> check_own_keys(const ScopeDocument& before, const ScopeDocument& after) {
   for (core::Space database = 0; database < core::databases; ++database) {
     if (!before.local_databases[database] || after.local_databases[database]) continue;
     return refuse_order(
         "the local database {0} cannot be taken away, because no other host has its keys; set the "
         "scope {1} with --local-db {0}",
         database, after.name);
+  }
+  for (const auto& stream : before.send) {
+    if (before.database == after.database && std::ranges::contains(after.send, stream)) continue;
+    return refuse_order(
+        "the stream '{0}' cannot be taken away, because satellites may have entries to deliver; "
+        "set the scope {1} with --send '{0}' --db {2}",
+        stream, after.name, before.database);
   }
   return {};
 }
@@ -93,6 +101,10 @@ void SatelliteDirectory::decode(const SatelliteDocument& document) {
   if (kind == "scope") set_or_erase(scopes_, id, decode_scope(id, document.value));
   if (kind == "invitation") set_or_erase(invitations_, id, decode_invitation(id, document.value));
   if (kind == "link") set_or_erase(reports_, id, decode_link_report(document.value));
+  if (kind == "upload") {
+    const auto left = satellite::Receipt::decode(document.value).left;
+    set_or_erase(backlogs_, id, document.value.empty() ? std::nullopt : std::optional{left});
+  }
   if (kind != "host") return;
   if (const auto before = hosts_.extract(id)) {
     const auto keys = keys_by_name_.find(before.mapped().name);
@@ -165,6 +177,15 @@ LinkReport SatelliteDirectory::report_about(const HostDocument& host) const {
   return found == reports_.end() ? LinkReport{} : found->second;
 }
 
+std::optional<SatelliteDirectory::LastUpload> SatelliteDirectory::last_upload_of(
+    const HostDocument& host) const {
+  const auto backlog = backlogs_.find(host.name);
+  if (backlog == backlogs_.end()) return std::nullopt;
+  const auto time = records_.at("upload/" + host.name).written;
+  if (time.ms() < host.admitted_ms) return std::nullopt;
+  return LastUpload{time, backlog->second};
+}
+
 std::expected<satellite::Grant, Refusal> SatelliteDirectory::grant_of(
     const HostDocument& host) const {
   if (is_removed(host)) return std::unexpected(Refusal::removed);
@@ -182,7 +203,8 @@ std::expected<satellite::Grant, Refusal> SatelliteDirectory::grant_of(
   version.value += moves.size();
   return satellite::Grant{.name = host.name,
                           .scope = scope->second.scope_of(host.name, version),
-                          .addresses = scope->second.addresses};
+                          .addresses = scope->second.addresses,
+                          .receipt_ttl_ms = scope->second.receipt_ttl_ms()};
 }
 
 Refusal SatelliteDirectory::refusal_of(const InvitationDocument& invitation,
@@ -272,7 +294,7 @@ core::Result<SatelliteChange> SatelliteDirectory::set_scope(const ScopeDocument&
   STARLING_TRY(check(scope));
   const auto* outcome = "was created";
   if (const auto known = scopes_.find(scope.name); known != scopes_.end()) {
-    STARLING_TRY(check_local_databases(known->second, scope));
+    STARLING_TRY(check_own_keys(known->second, scope));
     outcome = scope == known->second ? "is unchanged" : "was changed";
   } else if (scopes_.size() >= satellite::limits::scopes_max) {
     return refuse_order("a cluster may have at most {} scopes; change an existing one",
@@ -319,7 +341,7 @@ core::Result<SatelliteChange> SatelliteDirectory::move(std::string_view name,
   }
   const auto* const after = STARLING_TRY(find_scope(scope));
   const auto* const before = STARLING_TRY(find_scope(scope_of(*host)));
-  STARLING_TRY(check_local_databases(*before, *after));
+  STARLING_TRY(check_own_keys(*before, *after));
   return SatelliteChange{{{prefix_of_moves(*host) + after->name}},
                          fmt::format("{} was moved to the scope {}", name, scope)};
 }

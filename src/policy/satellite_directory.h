@@ -8,6 +8,7 @@
 #include <expected>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -16,6 +17,7 @@
 #include "policy/satellite_documents.h"
 #include "satellite/admission.h"
 #include "satellite/limits.h"
+#include "satellite/upload_messages.h"
 
 namespace starling::policy {
 
@@ -58,6 +60,12 @@ class SatelliteDirectory {
   // The scope that the host is in now.
   std::string scope_of(const HostDocument& host) const;
   LinkReport report_about(const HostDocument& host) const;
+  // The last upload under the host's name, since the host was admitted.
+  struct LastUpload {
+    core::Hlc time;
+    satellite::Backlog left;
+  };
+  std::optional<LastUpload> last_upload_of(const HostDocument& host) const;
   // Without the conflict rules.
   std::expected<satellite::Grant, satellite::Refusal> grant_of(const HostDocument& host) const;
   // `none` if the invitation is open.
@@ -105,6 +113,7 @@ class SatelliteDirectory {
   Table<InvitationDocument> invitations_;
   Table<HostDocument> hosts_;
   Table<LinkReport> reports_;
+  Table<satellite::Backlog> backlogs_;         // From the receipts, by name.
   Table<std::set<std::string>> keys_by_name_;  // An index of `hosts_`.
 };
 

@@ -62,6 +62,26 @@ bool may_overlap(core::BytesView one, core::BytesView other) {
   return true;
 }
 
+// A prefix or a stream, as an operator has typed it and as the rules above need it.
+struct Pattern {
+  core::BytesView typed;
+  core::Bytes prefix;
+};
+
+// A stream is like a prefix that ends with a byte that no other one has.
+std::vector<Pattern> patterns_of(const ScopeDocument& scope) {
+  std::vector<Pattern> patterns;
+  for (const auto& prefix : scope.read) patterns.push_back({prefix, prefix});
+  for (const auto& stream : scope.send) patterns.push_back({stream, stream + '\0'});
+  return patterns;
+}
+
+std::vector<core::Bytes> filled_in(std::vector<core::Bytes> patterns, std::string_view name) {
+  for (auto& pattern : patterns) pattern = with_name(std::move(pattern), name);
+  std::ranges::sort(patterns);
+  return patterns;
+}
+
 std::vector<core::Bytes> unpacked(core::BytesView bytes) {
   const auto parts = unpack(bytes);
   return {parts.begin(), parts.end()};
@@ -70,15 +90,19 @@ std::vector<core::Bytes> unpacked(core::BytesView bytes) {
 }
 
 bool ScopeDocument::uses_names() const {
-  return std::ranges::any_of(read, [](const auto& prefix) { return prefix.contains(placeholder); });
+  return std::ranges::any_of(patterns_of(*this),
+                             [](const auto& one) { return one.typed.contains(placeholder); });
 }
 
 satellite::Scope ScopeDocument::scope_of(std::string_view satellite, core::Hlc version) const {
-  satellite::Scope scope{
-      .name = name, .version = version, .database = database, .local_databases = local_databases};
-  for (const auto& prefix : read) scope.read.push_back(with_name(prefix, satellite));
-  std::ranges::sort(scope.read);
-  return scope;
+  return {.name = name,
+          .version = version,
+          .database = database,
+          .read = filled_in(read, satellite),
+          .local_databases = local_databases,
+          .send = filled_in(send, satellite),
+          .keep_ms = keep_ms,
+          .bytes_per_day = bytes_per_day};
 }
 
 std::uint64_t ScopeDocument::host_expiry_ms(std::uint64_t now_ms) const {
@@ -90,33 +114,39 @@ core::Result<void> check(const ScopeDocument& scope) {
   const auto refuse = [](std::string why) {
     return core::fail(core::Errc::malformed, std::move(why));
   };
-  if (scope.read.empty() || scope.read.size() > limits::prefixes_max)
-    return refuse(fmt::format("a scope must have 1 to {} prefixes", limits::prefixes_max));
+  const auto patterns = patterns_of(scope);
+  if (patterns.empty() || patterns.size() > limits::prefixes_max)
+    return refuse(
+        fmt::format("a scope must have 1 to {} prefixes and streams", limits::prefixes_max));
   if (scope.addresses.empty() || scope.addresses.size() > satellite::addresses_max)
     return refuse(fmt::format("a scope must have 1 to {} upstreams", satellite::addresses_max));
   for (const auto& address : scope.addresses) {
     if (address.size() > core::limits::address_bytes_max)
       return refuse("the address of an upstream is too long");
   }
-  for (auto one = scope.read.begin(); one != scope.read.end(); ++one) {
-    if (one->size() > limits::prefix_bytes_max)
-      return refuse(fmt::format("a prefix may have at most {} bytes", limits::prefix_bytes_max));
-    if (!has_namespace(*one)) {
+  for (auto one = patterns.begin(); one != patterns.end(); ++one) {
+    const auto& [typed, prefix] = *one;
+    if (typed.size() > limits::prefix_bytes_max)
+      return refuse(
+          fmt::format("a prefix or stream may have at most {} bytes", limits::prefix_bytes_max));
+    if (!has_namespace(prefix)) {
       return refuse(fmt::format(
           "in '{}', a host could reach unrelated keys by choosing its name; put {{name}} behind a "
           "prefix that you use only for satellites, as in 'to:{{name}}:'",
-          *one));
+          typed));
     }
-    if (!has_separators(*one)) {
+    if (!has_separators(prefix)) {
       return refuse(fmt::format(
           "in '{}', {{name}} must be followed by a separator such as ':'; otherwise s1 could read "
           "the keys of s17",
-          *one));
+          typed));
     }
-    const auto other = std::find_if(scope.read.begin(), one, std::bind_front(may_overlap, *one));
+    const auto other = std::find_if(patterns.begin(), one, [&](const Pattern& earlier) {
+      return may_overlap(prefix, earlier.prefix);
+    });
     if (other != one) {
-      return refuse(fmt::format("the prefixes '{}' and '{}' can match the same key; remove one",
-                                *other, *one));
+      return refuse(fmt::format("'{}' and '{}' can match the same key; remove or rename one",
+                                other->typed, typed));
     }
   }
   return satellite::check(scope.scope_of(std::string(limits::name_bytes_max, 'a'), {}));
@@ -126,10 +156,12 @@ core::Result<void> check(const ScopeDocument& scope) {
 
 SatelliteDocument to_document(const ScopeDocument& scope) {
   using core::little_endian;
-  const auto& [name, database, read, local_databases, addresses, forget_after_ms] = scope;
+  const auto& [name, database, read, local_databases, addresses, forget_after_ms, send, keep_ms,
+               bytes_per_day] = scope;
   return {"scope/" + name,
           pack({little_endian(database), pack(read), little_endian(local_databases.to_ullong()),
-                pack(addresses), little_endian(forget_after_ms)})};
+                pack(addresses), little_endian(forget_after_ms), pack(send), little_endian(keep_ms),
+                little_endian(bytes_per_day)})};
 }
 
 std::optional<ScopeDocument> decode_scope(std::string_view id, core::BytesView value) {
@@ -139,7 +171,10 @@ std::optional<ScopeDocument> decode_scope(std::string_view id, core::BytesView v
                             .read = unpacked(in.view()),
                             .local_databases = in.number(),
                             .addresses = unpacked(in.view()),
-                            .forget_after_ms = in.number()};
+                            .forget_after_ms = in.number(),
+                            .send = unpacked(in.view()),
+                            .keep_ms = in.number(),
+                            .bytes_per_day = in.number()};
   return check(scope) ? std::optional{scope} : std::nullopt;
 }
 

@@ -1,10 +1,11 @@
 #pragma once
 // The documents about satellites, under "satellites/":
 //
-//   scope/NAME                           what its satellites may read
+//   scope/NAME                           what its satellites may read and write
 //   invitation/ID                        rewritten only to revoke it
 //   host/KEY_HASH                        the key's last admission; rewritten to change its expiry
 //   link/NAME                            the last report about a satellite; expires with its host
+//   upload/NAME                          what the members have of its uploads: satellite/receipt.h
 //   removed/NAME/GENERATION              empty
 //   move/NAME/GENERATION/KEY_HASH/SCOPE  empty; the one with the latest stamp counts
 //
@@ -42,12 +43,21 @@ struct ScopeDocument {
   satellite::Databases local_databases{};
   std::vector<std::string> addresses{};  // Of the upstreams, "host:port".
   std::uint64_t forget_after_ms = 0;     // Zero: never.
+  // These three are as in satellite::Scope. A stream may contain "{name}", too.
+  std::vector<core::Bytes> send{};
+  std::uint64_t keep_ms = satellite::limits::keep_ms_default;
+  std::uint64_t bytes_per_day = satellite::limits::bytes_per_day_default;
 
   bool uses_names() const;
+  bool has_uploads() const { return !send.empty(); }
   satellite::Scope scope_of(std::string_view satellite, core::Hlc version) const;
   // The expiry of a host that is linked now, one to two periods ahead. It is the same for all hosts
   // during a period, so that their renewals share their packets.
   std::uint64_t host_expiry_ms(std::uint64_t now_ms) const;
+  // See satellite::Sender. A receipt outlasts its host, and the entries that the host keeps.
+  std::uint64_t receipt_ttl_ms() const {
+    return forget_after_ms == 0 ? 0 : 2 * (keep_ms + forget_after_ms);
+  }
 
   friend bool operator==(const ScopeDocument&, const ScopeDocument&) = default;
 };

@@ -109,9 +109,11 @@ enum class Meta : std::uint8_t {
   forgotten_in,     // 8 bytes: this node's roster hash then. Under any other, that is void.
   decision,         // The decision of the voters that this node follows, with its documents.
   ballot,           // What this node has signed as a voter.
-  followed,   // The versions of specifications that this node follows: policy/member_report.h.
-  history,    // What is missing from the local history: history/ledger.h.
-  satellite,  // The scope and downloads of a satellite: satellite/saved_state.h.
+  followed,       // The versions of specifications that this node follows: policy/member_report.h.
+  history,        // What is missing from the local history: history/ledger.h.
+  satellite,      // The scope and downloads of a satellite: satellite/saved_state.h.
+  uploads,        // The streams and prefixes that a satellite uploads: satellite/upload_state.h.
+  upload_number,  // 8 bytes: likewise.
   last_placeholder,  // 8 bytes: replica::Storage::last_placeholder_at.
 };
 

@@ -19,6 +19,7 @@ using node::Counters;
 using node::MemberStatus;
 using node::Status;
 using satellite::MirrorStatus;
+using satellite::UploadStatus;
 using Number = std::optional<double>;
 
 Number number(core::Duration value) { return std::chrono::duration<double>{value}.count(); }
@@ -117,6 +118,9 @@ template <std::uint64_t SatelliteMetrics::* field>
 Number of_satellites(const Measurements& from) {
   return number(from.daemon.satellites.value_or(SatelliteMetrics{}).*field);
 }
+Number last_upload_age(const Measurements& from) {
+  return from.daemon.satellites ? number(from.daemon.satellites->last_upload_ago) : Number{};
+}
 template <auto direction>
 Number satellite_bytes(const Measurements& from) {
   return number(from.daemon.satellites.value_or(SatelliteMetrics{}).traffic.*direction);
@@ -179,6 +183,17 @@ Number of_mirror(const Measurements& from) {
 template <auto holds>
 Number mirror_that(const Measurements& from) {
   return from.node.satellite ? number(holds(*from.node.satellite)) : Number{};
+}
+template <auto figure>
+Number of_uploads(const Measurements& from) {
+  return from.node.uploads ? number(std::invoke(figure, *from.node.uploads)) : Number{};
+}
+std::uint64_t backlog_entries(const UploadStatus& uploads) { return uploads.backlog.entries; }
+core::Duration backlog_age(const UploadStatus& uploads) {
+  return uploads.age.value_or(core::Duration{});
+}
+bool is_blocked(const UploadStatus& uploads) {
+  return uploads.problem > UploadStatus::Problem::rate;
 }
 bool has_link(const MirrorStatus& mirror) { return mirror.state != MirrorStatus::State::offline; }
 bool is_in_sync(const MirrorStatus& mirror) { return mirror.state == MirrorStatus::State::in_sync; }
@@ -419,6 +434,18 @@ constexpr Metric all_metrics[] = {
           of_mirror<&MirrorStatus::records_stored>),
     total("upstream_records_removed", {"upstream_records", "result=removed"}, "",
           of_mirror<&MirrorStatus::records_removed>),
+    gauge("upload_backlog_entries", Unit::count,
+          "On a satellite: stream entries that no member has confirmed.",
+          of_uploads<backlog_entries>),
+    gauge(
+        "upload_backlog_age", Unit::duration,
+        "On a satellite: age of the oldest write that no member has confirmed; 0 if there is none.",
+        of_uploads<backlog_age>),
+    gauge("upload_blocked", Unit::flag,
+          "On a satellite: 1 while some uploads are refused or stopped. starling doctor says why.",
+          of_uploads<is_blocked>),
+    total("upload_entries", "On a satellite: stream entries that a member has confirmed.",
+          of_uploads<&UploadStatus::entries_sent>),
 
     // The horizon.
     gauge("horizon_age", Unit::duration,
@@ -659,6 +686,9 @@ constexpr Metric all_metrics[] = {
     gauge("satellite_names_contested", Unit::count,
           "Satellite names that two hosts have claimed concurrently. The later host is refused.",
           of_satellites<&SatelliteMetrics::contested>),
+    gauge("satellite_upload_age", Unit::duration,
+          "Time since the last upload of any satellite. starling satellites list has it for each.",
+          last_upload_age),
     gauge("satellite_links", Unit::count, "Satellites that are connected to this member.",
           of_satellites<&SatelliteMetrics::links>),
     total("satellite_bytes_in", {"satellite_bytes", "direction=in"},

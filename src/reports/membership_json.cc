@@ -17,7 +17,8 @@ std::string leave_json(const node::Status& status) {
       .id = core::to_text(status.id),
       .state = static_cast<api::LeaveState>(leave.state),
       .receiver = leave.receiver.empty() ? std::nullopt : std::optional{leave.receiver},
-      .records_sent = status.counters.rumours_sent + status.counters.exchanged_out,
+      .records_sent = status.uploads ? status.uploads->entries_sent
+                                     : status.counters.rumours_sent + status.counters.exchanged_out,
       .accepts_writes = status.refuses_writes.empty(),
       .text = leave.text});
 }

@@ -55,6 +55,9 @@ struct Grant {
   // As core::ConflictRules::by_prefix.
   std::map<core::Bytes, core::ConflictRule, std::less<>> conflict_rules{};
   std::vector<std::string> addresses{};  // Of the scope's upstreams, "host:port".
+  std::uint64_t receipt_ttl_ms = 0;      // See Sender. It is not sent.
+
+  Sender sender() const { return {name, receipt_ttl_ms}; }
 
   friend bool operator==(const Grant&, const Grant&) = default;
 };

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 
 #include "core/limits.h"
 
@@ -14,7 +15,7 @@ using namespace std::chrono_literals;
 // An upstream keeps a link, and up to `prefixes_max` topics of its change log, for each satellite.
 inline constexpr std::size_t satellites_max = 5000;
 inline constexpr std::size_t scopes_max = 64;
-inline constexpr std::size_t prefixes_max = 16;
+inline constexpr std::size_t prefixes_max = 16;  // Including the streams.
 // With the satellite's name filled in. Each comparison sends a prefix about twelve times.
 inline constexpr std::size_t prefix_bytes_max = 512;
 // Of scopes and satellites: as for a label of a host name.
@@ -43,8 +44,10 @@ inline constexpr std::size_t fetched_keys_max = 512;
 inline constexpr std::size_t fetched_key_bytes_max = 64 * 1024;
 // The records of Fetched and Changed, unless there is only one. 16 s at 64 kbit/s.
 inline constexpr std::size_t reply_record_bytes = 128 * 1024;
-// The largest encoded messages. A reply has at most one large value.
-inline constexpr std::size_t request_bytes_max = 256 * 1024;
+// The largest encoded messages. A reply has at most one large value, and only an upload with a
+// large entry or row exceeds `usual_request_bytes`.
+inline constexpr std::size_t usual_request_bytes = 256 * 1024;
+inline constexpr std::size_t request_bytes_max = 3 * 1024 * 1024;
 inline constexpr std::size_t reply_bytes_max = core::limits::value_bytes_max + 8 * 1024 * 1024;
 // The requests that an upstream works on concurrently. One of a comparison holds up to a megabyte.
 inline constexpr std::size_t comparisons_served_max = 4;
@@ -64,5 +67,51 @@ inline constexpr auto repeat_pause_most = 3h;
 inline constexpr auto in_sync_for = 45s;
 // The age of the data survives a restart, but saving it more often would wear the disk.
 inline constexpr auto save_pause = 10min;
+
+// ---- uploads ------------------------------------------------------------------------------------
+// A satellite uploads at most this often, so that writes share their packets, unless it has a
+// backlog or a client waits.
+inline constexpr auto upload_pause = 1s;
+// The entries of one upload. An alarm waits for at most one, which takes a second at 256 kbit/s.
+inline constexpr std::size_t upload_bytes = 32 * 1024;
+inline constexpr std::size_t upload_entries_max = 256;
+// The fields of an entry. It travels in one message, which holds up all other streams.
+inline constexpr std::size_t uploaded_value_bytes_max = 1024 * 1024;
+// The pauses before something that the upstream has refused is sent again.
+inline constexpr auto refused_pause_least = 1s;
+inline constexpr auto refused_pause_most = 5min;
+// The pauses between attempts to find a member that takes uploads. Each costs a comparison.
+inline constexpr auto switch_pause_least = 10s;
+inline constexpr auto switch_pause_most = 1h;
+// The defaults of a scope.
+inline constexpr std::uint64_t keep_ms_default = 7ULL * 24 * 60 * 60 * 1000;
+inline constexpr std::uint64_t bytes_per_day_default = 256 * 1024 * 1024;
+// A lower rate could not carry the largest entry in a day.
+inline constexpr std::uint64_t bytes_per_day_least = uploaded_value_bytes_max;
+inline constexpr std::uint64_t bytes_per_day_most = std::uint64_t{1} << 40;
+// On a disk that is low on space. The other members have an entry long before that.
+inline constexpr std::uint64_t keep_ms_if_low = 60'000;
+// A stream remembers at least this many times of delivery within its scope's `keep`. So an entry is
+// trimmed up to 3 % late.
+inline constexpr std::size_t delivery_marks = 32;
+// After a power cut, the entries of this period count as undelivered until there is a link.
+inline constexpr auto deliveries_save_pause = 60s;
+inline constexpr auto deliveries_quiet_pause = 5s;  // Without uploads, they are saved earlier.
+// See node::Uploader::make_way_for_clock. It spans several polls.
+inline constexpr auto make_way_for = 5s;
+inline constexpr auto trim_pause = 5s;
+
+// How long a member waits for the entries that another member has taken, before it has them resent.
+// All uploads of that satellite wait, too.
+inline constexpr auto receipt_timeout = 10s;
+// How long it waits for them to become visible, so that they keep their order.
+inline constexpr auto order_timeout = 5s;
+// A member stores at most about this many entries per sync, so that clients do not wait long.
+inline constexpr std::size_t entries_in_progress_max = 1024;
+// What a call costs beside its entries: in that unit, and in bytes of a scope's rate.
+inline constexpr std::size_t entries_per_call = 4;
+inline constexpr std::size_t charged_bytes_per_entry = 64;
+// The uploads above twice `upload_bytes` that a member holds. It refuses further ones for a while.
+inline constexpr std::size_t large_uploads_bytes_max = 32 * 1024 * 1024;
 
 }

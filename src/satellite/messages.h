@@ -1,13 +1,17 @@
 #pragma once
 // The messages between a satellite and its upstream, once both are authenticated. They are
-// specified in schema/satellite.capnp. The satellite has at most one request open, and each request
-// has one reply.
+// specified in schema/satellite.capnp. The satellite has at most one request open in each *lane*,
+// and each request has one reply.
 //
-//   Divide   Divided    fingerprints of the upstream's tree, as for a diff
-//   Match    Matched    the upstream's records that differ from a sketch of the satellite's
-//   Fetch    Fetched    the present records of some keys
-//   Poll     Changed    the present records of the next keys in the change log
+//   download   Divide   Divided    fingerprints of the upstream's tree, as for a diff
+//              Match    Matched    the upstream's records that differ from a sketch of the
+//              satellite's Fetch    Fetched    the present records of some keys Poll     Changed
+//              the present records of the next keys in the change log
+//   upload     Resume   Resumed    how far the members have the satellite's streams
+//              Upload   Uploaded   stores the next entries
+//              Leave               removes the satellite, which ends the link
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <variant>
@@ -17,6 +21,7 @@
 #include "core/stamp.h"
 #include "diff/messages.h"
 #include "ports/store.h"
+#include "satellite/upload_messages.h"
 
 namespace starling::satellite {
 
@@ -57,7 +62,7 @@ struct Hurry {
   friend bool operator==(const Hurry&, const Hurry&) = default;
 };
 
-using Request = std::variant<Divide, Match, Fetch, Poll, Hurry>;
+using Request = std::variant<Divide, Match, Fetch, Poll, Hurry, Resume, Upload, Leave>;
 
 // ---- replies ------------------------------------------------------------------------------------
 
@@ -124,14 +129,20 @@ struct Watermarks {
 };
 
 struct Reply {
-  using Body = std::variant<Divided, Matched, Fetched, Changed, Declined>;
+  using Body = std::variant<Divided, Matched, Fetched, Changed, Declined, Resumed, Uploaded>;
 
   core::Hlc hlc{};  // The upstream's time, read after the records.
-  // The first reply of a link has it, and so does each Fetched and Matched. Most others do not.
+  // A link's first download has it, and so does each Fetched and Matched. Most others do not.
   std::optional<Watermarks> watermarks{};
   Body body{};
   friend bool operator==(const Reply&, const Reply&) = default;
 };
+
+enum class Lane : std::uint8_t { download, upload };
+inline constexpr std::size_t lanes = 2;
+Lane lane_of(const Request& request);
+// Declined counts as a download, whichever request it answers.
+Lane lane_of(const Reply& reply);
 
 using Message = std::variant<Request, Reply>;
 

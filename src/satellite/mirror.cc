@@ -40,7 +40,7 @@ Mirror::Mirror(replica::Replica& replica, const replica::Clock& clock, diff::Hos
       repeat_backoff_{{limits::repeat_pause_least, limits::repeat_pause_most},
                       prng.fork("repeats")} {
   STARLING_ASSERT(storage_.options.is_satellite);
-  storage_.own_databases = state_.own_databases;
+  storage_.own_keys.databases = state_.own_databases;
   if (!core::holds(core::Guard::horizon_is_saved)) state_.horizon = {};
   on_loaded_changed();
 }
@@ -128,7 +128,10 @@ LinkProblem Mirror::on_watermarks(Link& link, const Watermarks& watermarks) {
 LinkProblem Mirror::problem_with(const Scope& scope) const {
   if (!check(scope)) return LinkProblem::protocol;
   if (!state_.scope) return LinkProblem::none;
-  if (state_.own_databases[scope.database]) return LinkProblem::local_database;
+  if (state_.own_databases[scope.database]) return LinkProblem::own_keys;
+  for (const auto& range : scope.ranges()) {
+    if (storage_.own_keys.overlaps(range.begin)) return LinkProblem::own_keys;
+  }
   const bool is_older = scope.version < state_.scope->version;
   if (is_older && scope.ranges() != state_.scope->ranges()) return LinkProblem::older_scope;
   return LinkProblem::none;
@@ -155,7 +158,7 @@ void Mirror::adopt(std::shared_ptr<const Scope> scope) {
     to_compare_ = 0;
   }
   state_.own_databases |= state_.scope->local_databases;
-  storage_.own_databases = state_.own_databases;
+  storage_.own_keys.databases = state_.own_databases;
   save();
 }
 
@@ -308,6 +311,7 @@ std::pair<std::uint64_t, core::Hlc> Mirror::losses() const {
 
 bool Mirror::is_comparison_due(const Link& link) const {
   if (to_compare_ != 0) return true;
+  if (state_.scope->read.empty()) return false;
   const auto now = clock_.instant();
   if (now >= compared_at_ + limits::comparison_interval) return true;
   const bool has_space_again = was_disk_low_ && !storage_.disk.is_low_on_space();
@@ -401,6 +405,17 @@ void Mirror::on_removed(const core::Bytes& key, bool was_visible) {
   storage_.outbox.after_written([this, key] { callbacks_.on_dropped(key); });
 }
 
+void Mirror::erase_keys(core::Bytes prefix) {
+  state_.erasing.insert(std::move(prefix));
+  save();
+}
+
+bool Mirror::is_erasing(core::BytesView prefix) const {
+  return std::ranges::any_of(state_.erasing, [prefix](core::BytesView erased) {
+    return prefix.starts_with(erased) || erased.starts_with(prefix);
+  });
+}
+
 void Mirror::erase() {
   while (!state_.erasing.empty()) {
     if (!eraser_) {
@@ -444,7 +459,8 @@ MirrorStatus Mirror::status() const {
   status.records_removed += link_->download.findings.removed;
   const auto& at_end_at = link_->at_end_at;
   const bool is_recent = at_end_at && clock_.instant() < *at_end_at + limits::in_sync_for;
-  const bool has_all = is_recent && to_compare_ == 0 && losses() == losses_;
+  const bool has_lost_some = !state_.scope->read.empty() && losses() != losses_;
+  const bool has_all = is_recent && to_compare_ == 0 && !has_lost_some;
   status.state = status.shortfall != Shortfall::none ? incomplete : has_all ? in_sync : catching_up;
   return status;
 }

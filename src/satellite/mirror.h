@@ -52,6 +52,13 @@ class Mirror {
   void on_reply(LinkId id, Reply reply);
   // An operator waits for proof that this satellite is in sync.
   void hurry();
+  // Ends the link, which must be up, so that the satellite tries another member.
+  void drop_link(LinkProblem problem);
+  bool has_link(LinkId id) const { return link_ && link_->id == id; }
+  // Removes the records with this encoded prefix, except those that the scope reads.
+  void erase_keys(core::Bytes prefix);
+  // Whether some records with this encoded prefix have yet to be removed.
+  bool is_erasing(core::BytesView prefix) const;
 
   // For DiffChannel. There is no link here until the upstream has replied. The other three require
   // one, and ask() requires that the last question has been answered.
@@ -66,6 +73,7 @@ class Mirror {
 
   // Null until the first link.
   const std::shared_ptr<const Scope>& scope() const { return state_.scope; }
+  // `none` also for the keys that the satellite uploads.
   Access access_to(core::Space database, core::BytesView user_key) const;
   MirrorStatus status() const;
 
@@ -94,7 +102,6 @@ class Mirror {
   LinkProblem problem_with(const Scope& scope) const;
   void adopt(std::shared_ptr<const Scope> scope);
   LinkProblem on_watermarks(Link& link, const Watermarks& watermarks);
-  void drop_link(LinkProblem problem);
 
   bool may_work() const;
   void advance(Link& link);

@@ -2,29 +2,17 @@
 
 #include <utility>
 
-#include "core/byte_reader.h"
-#include "core/little_endian.h"
+#include "satellite/fields.h"
 
 namespace starling::satellite {
 namespace {
 
-constexpr std::size_t length_bytes = 2;
-
-void append_text(core::Bytes& out, core::BytesView text) {
-  core::append_little_endian(out, text.size(), length_bytes);
-  out += text;
-}
-
-void append_texts(core::Bytes& out, const auto& texts) {
-  core::append_little_endian(out, texts.size(), length_bytes);
-  for (const auto& text : texts) append_text(out, text);
-}
+void append_texts(core::Bytes& out, const auto& texts) { append_list(out, texts, append_text); }
 
 template <typename Texts>
 Texts read_texts(core::ByteReader& in) {
   Texts texts;
-  for (auto left = in.number(length_bytes); left > 0 && !in.is_truncated(); --left)
-    texts.insert(texts.end(), core::Bytes{in.length_prefixed(length_bytes)});
+  read_list(in, [&] { texts.insert(texts.end(), read_text(in)); });
   return texts;
 }
 
@@ -39,6 +27,9 @@ core::Bytes SavedState::encode() const {
   core::append_little_endian(out, scope->database, 1);
   append_texts(out, scope->read);
   out += core::little_endian(scope->local_databases.to_ullong());
+  append_texts(out, scope->send);
+  out += core::little_endian(scope->keep_ms);
+  out += core::little_endian(scope->bytes_per_day);
   append_texts(out, loaded);
   append_texts(out, erasing);
   out += core::little_endian(own_databases.to_ullong());
@@ -48,11 +39,14 @@ core::Bytes SavedState::encode() const {
 
 SavedState SavedState::decode(core::BytesView bytes) {
   core::ByteReader in{bytes};
-  const Scope scope{.name = std::string{in.length_prefixed(length_bytes)},
+  const Scope scope{.name = read_text(in),
                     .version = in.timestamp(),
                     .database = static_cast<core::Space>(in.number(1)),
                     .read = read_texts<std::vector<core::Bytes>>(in),
-                    .local_databases = in.number()};
+                    .local_databases = in.number(),
+                    .send = read_texts<std::vector<core::Bytes>>(in),
+                    .keep_ms = in.number(),
+                    .bytes_per_day = in.number()};
   SavedState state{.scope = std::make_shared<const Scope>(scope),
                    .loaded = read_texts<std::set<core::Bytes>>(in),
                    .erasing = read_texts<std::set<core::Bytes>>(in),

@@ -15,6 +15,12 @@ std::vector<core::Range> Scope::ranges() const {
   return ranges;
 }
 
+std::vector<core::Bytes> Scope::streams() const {
+  std::vector<core::Bytes> keys;
+  for (const auto& stream : send) keys.push_back(core::encode_key(stream, database));
+  return keys;
+}
+
 std::optional<std::size_t> Scope::prefix_of(core::BytesView record) const {
   const auto base = core::key_for_users(record);
   for (std::size_t index = 0; index < read.size(); ++index) {
@@ -57,13 +63,27 @@ core::Result<void> check(const Scope& scope) {
     return refuse(fmt::format("database {} holds the scope's prefixes, so it cannot be local",
                               scope.database));
   }
-  if (scope.read.size() > limits::prefixes_max)
-    return refuse(fmt::format("a scope may have at most {} prefixes", limits::prefixes_max));
-  for (const auto& prefix : scope.read) {
-    if (prefix.size() > limits::prefix_bytes_max)
-      return refuse(fmt::format("a prefix may have at most {} bytes", limits::prefix_bytes_max));
+  if (scope.read.size() + scope.send.size() > limits::prefixes_max) {
+    return refuse(
+        fmt::format("a scope may have at most {} prefixes and streams", limits::prefixes_max));
   }
-  if (!std::ranges::is_sorted(scope.read)) return refuse("the prefixes are not sorted");
+  for (const auto* const list : {&scope.read, &scope.send}) {
+    const auto is_long = [](const auto& one) { return one.size() > limits::prefix_bytes_max; };
+    if (std::ranges::any_of(*list, is_long)) {
+      return refuse(
+          fmt::format("a prefix or stream may have at most {} bytes", limits::prefix_bytes_max));
+    }
+    if (!std::ranges::is_sorted(*list)) return refuse("the prefixes are not sorted");
+  }
+  if (std::ranges::adjacent_find(scope.send) != scope.send.end())
+    return refuse("a stream is named twice");
+  for (const auto& stream : scope.streams()) {
+    if (scope.reads(stream)) return refuse("a stream lies under a prefix");
+  }
+  if (scope.bytes_per_day < limits::bytes_per_day_least ||
+      scope.bytes_per_day > limits::bytes_per_day_most)
+    return refuse("the rate must be from 1MiB to 1TiB a day");
+  if (scope.keep_ms > core::Hlc::ms_max) return refuse("entries cannot be kept for that long");
   const auto overlap = std::ranges::adjacent_find(
       scope.read, [](const auto& one, const auto& next) { return next.starts_with(one); });
   if (overlap != scope.read.end()) {

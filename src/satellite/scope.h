@@ -14,6 +14,7 @@
 #include "core/range.h"
 #include "core/result.h"
 #include "core/stamp.h"
+#include "satellite/limits.h"
 
 namespace starling::satellite {
 
@@ -24,9 +25,17 @@ struct Scope {
   // When an operator last changed the scope, or moved this satellite to it. A satellite never goes
   // back to an older version, so a member that lags cannot make it delete a prefix.
   core::Hlc version{};
-  core::Space database = 0;         // Of all prefixes.
+  core::Space database = 0;         // Of all prefixes and streams.
   std::vector<core::Bytes> read{};  // Prefixes of user keys. Sorted, and none contains another.
   Databases local_databases{};      // They never leave the satellite.
+  std::vector<core::Bytes> send{};  // The user keys of the streams that it adds to. Sorted.
+  std::uint64_t keep_ms =
+      limits::keep_ms_default;  // It keeps an entry this long after its delivery.
+  std::uint64_t bytes_per_day = limits::bytes_per_day_default;  // Of all its uploads.
+
+  bool has_uploads() const { return !send.empty(); }
+  // The encoded keys of `send`, in the same order.
+  std::vector<core::Bytes> streams() const;
 
   // The base records under each prefix of `read`, in the same order.
   std::vector<core::Range> ranges() const;
@@ -40,6 +49,15 @@ struct Scope {
   bool reads_some(core::Space in_database, core::BytesView user_prefix) const;
 
   friend bool operator==(const Scope&, const Scope&) = default;
+};
+
+// Who a satellite is. Its upstream vouches for this.
+struct Sender {
+  std::string name{};
+  // The members forget its receipt this long after its last upload. Zero: never.
+  std::uint64_t receipt_ttl_ms = 0;
+
+  friend bool operator==(const Sender&, const Sender&) = default;
 };
 
 // Fails with `malformed` and a sentence for operators if the scope breaks a rule or a limit. All

@@ -16,8 +16,10 @@ std::string_view text_of(LinkProblem problem) {
       return "its data is older than what this satellite has seen";
     case LinkProblem::older_scope:
       return "it has an older version of this satellite's scope";
-    case LinkProblem::local_database:
-      return "its scope would mirror a database that holds this satellite's own keys";
+    case LinkProblem::own_keys:
+      return "its scope would mirror keys that this satellite has written itself";
+    case LinkProblem::refuses_uploads:
+      return "it refuses uploads";
     case LinkProblem::protocol:
       return "it sent an invalid reply";
     case LinkProblem::none:

@@ -20,9 +20,16 @@ enum class Access : std::uint8_t {
   none,       // The key is outside the scope.
   no_scope,   // The satellite has never reached an upstream, so it does not know its scope.
   loading,    // The key may be read once the first download of its prefix has ended.
+  preparing,  // It will be uploaded, but the satellite is not ready for that yet.
   read_only,  // It is under a read prefix.
   full,       // It is in a local database.
+  outbox,     // It is a stream that the satellite sends. Clients may read and add entries.
+  closed,     // It is uploaded, but the satellite is leaving. Clients may only read it.
+  retired,    // It was uploaded under an earlier scope. Clients may read and delete it.
 };
+
+// Whether only the satellite's own clients write the key.
+constexpr bool is_own(Access access) { return access >= Access::full; }
 
 // Why a satellite does not use an upstream that it has reached.
 enum class LinkProblem : std::uint8_t {
@@ -32,10 +39,11 @@ enum class LinkProblem : std::uint8_t {
   behind,
   frozen,
   clock_off,
-  rolled_back,     // It is not complete up to a horizon that the satellite has seen.
-  older_scope,     // It has other prefixes, in an older version of the scope.
-  local_database,  // Its scope would mirror a database that holds the satellite's own keys.
-  protocol,        // Its reply was invalid.
+  rolled_back,      // It is not complete up to a horizon that the satellite has seen.
+  older_scope,      // It has other prefixes, in an older version of the scope.
+  own_keys,         // Its scope would mirror keys that the satellite has written itself.
+  refuses_uploads,  // Another member may take them.
+  protocol,         // Its reply was invalid.
 };
 
 // A clause that calls the upstream "it"; empty for `none`.
@@ -79,6 +87,39 @@ struct MirrorStatus {
   std::uint64_t records_removed = 0;
 
   bool is_loading() const { return !scope || !loading.empty(); }
+};
+
+// What a satellite has yet to upload.
+struct UploadStatus {
+  enum class Problem : std::uint8_t {
+    none,
+    // See Uploaded::Problem.
+    rate,
+    unusable_key,
+    busy,
+    disk_full,
+    not_granted,  // The upstream's version of the scope lacks `key`.
+    retired,      // So does the newest version, but `key` still has data.
+    left,         // The satellite has left its cluster.
+  };
+  struct Stream {
+    core::Bytes key{};  // The user's.
+    std::uint64_t entries = 0;
+    std::optional<core::Duration> age{};  // Of the oldest one.
+  };
+
+  std::vector<Stream> streams{};
+  Backlog backlog{};
+  std::optional<core::Duration> age{};  // Of the oldest write in the backlog.
+  // The present upstream has said what it holds. Otherwise the backlog may be larger or smaller.
+  bool is_confirmed = false;
+  Problem problem = Problem::none;
+  core::Bytes key{};  // The user's key that the problem concerns, if it concerns only one.
+  // Since the start.
+  std::optional<core::Duration> last_upload_ago{};
+  std::uint64_t entries_sent = 0;
+  // The most entries of a stream that an upstream has lacked, although they were trimmed here.
+  std::uint64_t missing_entries = 0;
 };
 
 // A satellite, as its upstream sees it.

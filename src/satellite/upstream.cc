@@ -104,6 +104,7 @@ void Upstream::on_link_down(LinkId id) {
 }
 
 void Upstream::on_request(LinkId id, Request request) {
+  STARLING_ASSERT(lane_of(request) == Lane::download);
   const auto found = links_.find(id);
   if (found == links_.end()) return;
   auto& link = found->second;
@@ -204,7 +205,7 @@ void Upstream::scan_polls() {
       continue;
     }
     // A bound can rise without any change in the log.
-    const auto look_again = poll.bounds.empty() ? due : std::min(due, now + limits::poll_pause / 4);
+    const auto look_again = poll.bounds.empty() ? due : now;
     core::keep_earlier(next_scan_at_,
                        std::optional{std::max(look_again, now + limits::poll_scan_pause)});
   }

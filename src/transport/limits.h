@@ -141,6 +141,9 @@ inline constexpr std::size_t satellite_queues_bytes_max = 96 * 1024 * 1024;
 inline constexpr auto delayed_request_pause = 5ms;
 // The processes that a key's link has displaced. Each may be a copy that is still running.
 inline constexpr std::size_t satellite_runs_remembered_max = 16;
+// The requests above satellite::limits::usual_request_bytes that a member receives concurrently. A
+// further one ends its link.
+inline constexpr std::size_t satellite_large_requests_max = 16;
 // After a link of this age, a satellite starts with the shortest pauses again.
 inline constexpr auto satellite_link_stable_after = 10s;
 

@@ -1,6 +1,7 @@
 #include "transport/satellite_acceptor.h"
 
 #include <algorithm>
+#include <array>
 #include <deque>
 #include <map>
 #include <optional>
@@ -48,6 +49,10 @@ struct SatelliteAcceptor::Impl {
     up,
   };
 
+  struct LaneState {
+    bool has_open_request = false;
+    std::size_t last_reply_bytes = 0;
+  };
   struct Link {
     std::unique_ptr<SatelliteConnection> connection;
     SatellitePeer peer;
@@ -55,7 +60,7 @@ struct SatelliteAcceptor::Impl {
     satellite::Grant grant{};
     std::uint64_t run = 0;
     std::vector<std::uint64_t> displaced_runs{};  // Of the same key; the oldest first.
-    bool has_open_request = false;
+    std::array<LaneState, satellite::lanes> lanes{};
     bool may_hurry = false;  // Once for each request.
     pacing::TokenBucket keepalives{keepalive_allowance, {}};
   };
@@ -80,7 +85,8 @@ struct SatelliteAcceptor::Impl {
   LinkId last_id{};
   std::map<LinkId, Link> links{};
   std::map<core::Bytes, LinkId> up_by_key{};
-  std::set<LinkId> sending{};  // Includes all links with queued bytes.
+  std::set<LinkId> sending{};    // Includes all links with queued bytes.
+  std::set<LinkId> receiving{};  // Includes all links that are receiving a large request.
   std::deque<std::pair<LinkId, satellite::Request>> delayed{};
   // These two are handled from the loop: a closed connection may still be running a callback.
   std::vector<EndedLink> ended{};
@@ -140,7 +146,19 @@ struct SatelliteAcceptor::Impl {
              [this, id](SatelliteConnection::End end, const std::string& reason) {
                if (end != SatelliteConnection::End::lost) ++counters.violations;
                close(id, reason);
-             }});
+             },
+         .on_part = [this, &link] { on_part(link); }});
+  }
+
+  void on_part(const Link& link) {
+    const auto is_large = [this](LinkId id) {
+      return links.at(id).connection->incoming_bytes() > satellite::limits::usual_request_bytes;
+    };
+    const auto id = link.peer.link;
+    if (!is_large(id) || !receiving.insert(id).second) return;
+    std::erase_if(receiving, std::not_fn(is_large));
+    if (receiving.size() > limits::satellite_large_requests_max)
+      close(id, "too many satellites are sending large entries");
   }
 
   void on_keepalive(Link& link) {
@@ -259,10 +277,14 @@ struct SatelliteAcceptor::Impl {
     const auto id = link.peer.link;
     handshakes.end(id.value);
     link.stage = Stage::up;
-    link.connection->keep_alive(satellite::limits::request_bytes_max);
+    link.connection->keep_alive(link.grant.scope.has_uploads()
+                                    ? satellite::limits::request_bytes_max
+                                    : satellite::limits::usual_request_bytes);
     up_by_key[link.peer.key] = id;
     registry->on_link_up(link.peer);
-    sink(node::SatelliteLinkUp{id, std::make_shared<const satellite::Scope>(link.grant.scope)});
+    sink(node::SatelliteLinkUp{.link = id,
+                               .scope = std::make_shared<const satellite::Scope>(link.grant.scope),
+                               .sender = link.grant.sender()});
   }
 
   void review_links() {
@@ -284,18 +306,25 @@ struct SatelliteAcceptor::Impl {
   core::Result<void> on_request(Link& link, core::Bytes message) {
     const auto plain = STARLING_TRY(compression.expand(std::move(message)));
     auto request = STARLING_TRY(wire::decode_satellite_request(plain));
+    if (plain.size() > satellite::limits::usual_request_bytes &&
+        !std::holds_alternative<satellite::Upload>(request))
+      return core::fail(core::Errc::malformed, "a request that is too large");
     const auto id = link.peer.link;
     const bool is_hurry = std::holds_alternative<satellite::Hurry>(request);
     if (!std::exchange(link.may_hurry, !is_hurry) && is_hurry)
       return core::fail(core::Errc::malformed, "a request was hurried twice");
-    if (!is_hurry) {
-      // Replies would pile up here if a satellite could ask without reading.
-      if (link.has_open_request || link.connection->queued_bytes() > limits::satellite_part_bytes)
-        return core::fail(core::Errc::malformed, "a request before the end of the last reply");
-      link.has_open_request = true;
+    const auto lane = satellite::lane_of(request);
+    if (!is_hurry && !open_request(link, lane))
+      return core::fail(core::Errc::malformed, "a request before the end of the last reply");
+    if (std::holds_alternative<satellite::Leave>(request)) {
+      registry->remove(link.peer, [this, id, is_alive = std::weak_ptr{alive}] {
+        if (!is_alive.expired()) close(id, "it has asked to leave");
+      });
+      return {};
     }
-    // Polls keep the other satellites up to date, and most of their replies are tiny.
-    const bool is_urgent = is_hurry || std::holds_alternative<satellite::Poll>(request);
+    // Polls keep the other satellites up to date. Most replies to polls and uploads are tiny.
+    const bool is_urgent = is_hurry || std::holds_alternative<satellite::Poll>(request) ||
+                           lane == satellite::Lane::upload;
     if (is_urgent || (delayed.empty() && !is_congested())) {
       sink(node::SatelliteMessageReceived{id, std::move(request)});
     } else {
@@ -303,6 +332,17 @@ struct SatelliteAcceptor::Impl {
       if (delayed.size() == 1) deliver_soon.arm(loop.now().instant + limits::delayed_request_pause);
     }
     return {};
+  }
+
+  // Replies would pile up here if a satellite could ask without reading.
+  static bool open_request(Link& link, satellite::Lane lane) {
+    auto& state = link.lanes[std::to_underlying(lane)];
+    state.last_reply_bytes = 0;
+    auto unread_bytes_max = limits::satellite_part_bytes;
+    // Twice, to allow for the overhead of TLS.
+    for (const auto& other : link.lanes) unread_bytes_max += 2 * other.last_reply_bytes;
+    return !std::exchange(state.has_open_request, true) &&
+           link.connection->queued_bytes() <= unread_bytes_max;
   }
 
   bool is_congested() { return queued_bytes() > options.queued_bytes_max / 2; }
@@ -324,7 +364,8 @@ struct SatelliteAcceptor::Impl {
     if (message.size() > limits::satellite_part_bytes &&
         queued_bytes() + message.size() > options.queued_bytes_max)
       return close(id, "too many replies are waiting for slow satellites");
-    link.has_open_request = false;
+    link.lanes[std::to_underlying(satellite::lane_of(reply))] = {.last_reply_bytes =
+                                                                     message.size()};
     link.connection->send(std::move(message));
     sending.insert(id);
   }
@@ -347,6 +388,7 @@ struct SatelliteAcceptor::Impl {
     auto& link = entry.mapped();
     handshakes.end(id.value);
     sending.erase(id);
+    receiving.erase(id);
     std::erase_if(delayed, [id](const auto& one) { return one.first == id; });
     link.connection->close();
     closed.push_back(std::move(link.connection));

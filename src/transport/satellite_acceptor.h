@@ -67,6 +67,8 @@ class SatelliteRegistry {
   // with a refusal, or with `none` once the admission is durable and find() returns it.
   virtual void enrol(SatelliteApplicant applicant,
                      std::move_only_function<void(satellite::Refusal)> done) = 0;
+  // The satellite has asked to be removed. Calls `done` once, now or later, whatever the outcome.
+  virtual void remove(const SatellitePeer& peer, std::function<void()> done) = 0;
   // By the hash of its key.
   virtual std::optional<KnownSatellite> find(core::BytesView key) const = 0;
   // False until the documents are loaded. Hosts are then refused as `busy` instead of `unknown`.

@@ -88,7 +88,7 @@ void SatelliteConnection::on_frame(FrameKind kind, core::BytesView payload) {
   if (incoming_.size() + payload.size() > message_bytes_max_)
     return end(End::violation, "it sent a message that is too long");
   incoming_ += payload;
-  if (kind == FrameKind::end) handlers_.on_message(std::exchange(incoming_, {}));
+  kind == FrameKind::end ? handlers_.on_message(std::exchange(incoming_, {})) : handlers_.on_part();
 }
 
 // ---- sending ------------------------------------------------------------------------------------

@@ -59,6 +59,7 @@ class SatelliteConnection {
     std::move_only_function<void(core::Bytes message)> on_message;
     // The connection has closed itself. `reason` is a clause that calls the peer "it".
     std::move_only_function<void(End end, const std::string& reason)> on_closed;
+    std::move_only_function<void()> on_part = [] {};  // incoming_bytes() has grown.
   };
 
   // The references outlive this. It adds its IP packets to `traffic`.
@@ -83,6 +84,7 @@ class SatelliteConnection {
   const identity::TlsSession& tls() const { return *stream_.tls(); }
   const std::string& address() const { return address_; }
   std::size_t queued_bytes() const;
+  std::size_t incoming_bytes() const { return incoming_.size(); }
 
  private:
   void on_bytes(core::BytesView bytes);

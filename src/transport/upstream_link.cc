@@ -133,7 +133,11 @@ void UpstreamLink::bring_up(const wire::SatelliteAnswer& answer) {
   up_at_ = loop_.now().instant;
   target().failure = {};
   connection_->keep_alive(satellite::limits::reply_bytes_max);
-  callbacks_.sink(node::SatelliteLinkUp{link_, scope_, answer.process});
+  callbacks_.sink(node::SatelliteLinkUp{.link = link_,
+                                        .scope = scope_,
+                                        .process = answer.process,
+                                        .sender = answer.grant.sender(),
+                                        .has_other_upstreams = targets_.size() > 1});
 }
 
 void UpstreamLink::send(satellite::LinkId link, const satellite::Request& request) {

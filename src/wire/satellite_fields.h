@@ -35,6 +35,8 @@ concept IsBeingRead = !std::is_const_v<std::remove_reference_t<Message>>;
 // ---- admission ----------------------------------------------------------------------------------
 
 inline constexpr Text satellite_name{satellite::limits::name_bytes_max, "name"};
+inline constexpr AtMost prefixes{satellite::limits::prefixes_max, "prefixes"};
+inline constexpr Each<Blob> each_prefix{{satellite::limits::prefix_bytes_max, "prefix"}};
 
 void fields(auto& pass, Is<SatelliteHello> auto& hello) {
   pass(FIELD(Version), hello.version);
@@ -50,11 +52,13 @@ void fields(auto& pass, Is<satellite::Scope> auto& scope) {
   pass(FIELD(Name), scope.name, satellite_name);
   pass(FIELD(Version), scope.version);
   pass(FIELD(Database), scope.database);
-  pass(FIELD(Prefixes), scope.read, AtMost{satellite::limits::prefixes_max, "prefixes"},
-       Each<Blob>{{satellite::limits::prefix_bytes_max, "prefix"}});
+  pass(FIELD(Prefixes), scope.read, prefixes, each_prefix);
   auto local_databases = static_cast<std::uint16_t>(scope.local_databases.to_ulong());
   pass(FIELD(LocalDatabases), local_databases);
   if constexpr (IsBeingRead<decltype(scope)>) scope.local_databases = local_databases;
+  pass.optional(FIELD(Streams), scope.send, prefixes, each_prefix);
+  pass(FIELD(KeepMs), scope.keep_ms);
+  pass(FIELD(BytesPerDay), scope.bytes_per_day);
 }
 
 using PrefixAndRule = std::pair<core::Bytes, core::ConflictRule>;
@@ -95,7 +99,8 @@ inline constexpr AtMost fetched_keys{satellite::limits::fetched_keys_max, "keys"
 inline constexpr AtMost polled_bounds{satellite::limits::bounds_max, "bounds"};
 
 void fields(auto& pass, Is<satellite::Request> auto& request) {
-  pass.one_of(request, FIELD(Divide), FIELD(Match), FIELD(Fetch), FIELD(Poll), FIELD(Hurry));
+  pass.one_of(request, FIELD(Divide), FIELD(Match), FIELD(Fetch), FIELD(Poll), FIELD(Hurry),
+              FIELD(Resume), FIELD(Upload), FIELD(Leave));
 }
 
 void fields(auto& pass, Is<satellite::Fetch> auto& fetch) {
@@ -111,6 +116,27 @@ void fields(auto& pass, Is<satellite::Poll> auto& poll) {
 
 void fields(auto&, Is<satellite::Hurry> auto&) {}
 
+void fields(auto&, Is<satellite::Resume> auto&) {}
+
+void fields(auto& pass, Is<satellite::UploadedEntry> auto& entry) {
+  pass(FIELD(IdMs), entry.id.ms);
+  pass(FIELD(IdSequence), entry.id.sequence);
+  pass(FIELD(Payload), entry.payload, Blob{satellite::limits::request_bytes_max, "entry"});
+}
+
+void fields(auto& pass, Is<satellite::StreamEntries> auto& part) {
+  pass(FIELD(Stream), part.stream);
+  pass(FIELD(LastOrdinal), part.last_ordinal);
+  pass(FIELD(Entries), part.entries, AtMost{satellite::limits::upload_entries_max, "entries"});
+}
+
+void fields(auto& pass, Is<satellite::Upload> auto& upload) {
+  pass.optional(FIELD(Streams), upload.streams, prefixes);
+  pass(FIELD(EntriesLeft), upload.left.entries);
+}
+
+void fields(auto&, Is<satellite::Leave> auto&) {}
+
 // ---- replies ------------------------------------------------------------------------------------
 
 void fields(auto& pass, Is<satellite::Reply> auto& reply) {
@@ -120,8 +146,8 @@ void fields(auto& pass, Is<satellite::Reply> auto& reply) {
 }
 
 void fields(auto& pass, Is<satellite::Reply::Body> auto& body) {
-  pass.one_of(body, FIELD(Divided), FIELD(Matched), FIELD(Fetched), FIELD(Changed),
-              FIELD(Declined));
+  pass.one_of(body, FIELD(Divided), FIELD(Matched), FIELD(Fetched), FIELD(Changed), FIELD(Declined),
+              FIELD(Resumed), FIELD(Uploaded));
 }
 
 void fields(auto& pass, Is<satellite::Watermarks> auto& watermarks) {
@@ -156,6 +182,23 @@ void fields(auto& pass, Is<satellite::Changed> auto& changed) {
   pass.optional(FIELD(Records), changed.records, RecordList{base});
   pass(FIELD(Gaps), changed.gaps);
   pass.negated(FIELD(HasMore), changed.is_at_end);
+}
+
+void fields(auto& pass, Is<satellite::StreamPosition> auto& position) {
+  pass(FIELD(IdMs), position.id.ms);
+  pass(FIELD(IdSequence), position.id.sequence);
+  pass(FIELD(Ordinal), position.ordinal);
+}
+
+void fields(auto& pass, Is<satellite::Resumed> auto& resumed) {
+  pass(FIELD(Positions), resumed.positions, prefixes);
+  pass(FIELD(InDoubt), resumed.is_in_doubt);
+  pass(FIELD(OnlyUpTo), resumed.only_up_to);
+}
+
+void fields(auto& pass, Is<satellite::Uploaded> auto& uploaded) {
+  pass(FIELD(RefusedStreams), uploaded.refused_streams);
+  pass(FIELD(Problem), uploaded.problem, UpTo{satellite::Uploaded::problem_last});
 }
 
 void fields(auto& pass, Is<satellite::Declined> auto& declined) {

@@ -27,7 +27,10 @@ inline std::map<std::string, wire::SatelliteAnswer> satellite_answers() {
                 .version = core::Hlc::from_ms(1000),
                 .database = 2,
                 .read = {"price:", "to:s17:"},
-                .local_databases = 0b1000'0000'0000'0010},
+                .local_databases = 0b1000'0000'0000'0010,
+                .send = {"alarms", "orders"},
+                .keep_ms = 5000,
+                .bytes_per_day = 2'000'000},
       .conflict_rules = {{core::begin_of_user_keys("price:", 2),
                           {core::ConflictRule::Kind::prefer, {core::NodeId{7}, core::NodeId{8}}}}},
       .addresses = {"office.example:7381", "10.0.0.2:7381"}};
@@ -44,6 +47,7 @@ inline std::map<std::string, wire::SatelliteAnswer> satellite_answers() {
 
 inline std::map<std::string, satellite::Request> satellite_requests() {
   const auto range = core::range_of_prefix("price:", 0);
+  const core::Bytes fields[] = {"item", "4711"};
   return {{"divide", satellite::Divide{.salt = 5, .pieces = {{range, 2}}, .bytes_max = 16384}},
           {"match", satellite::Match{.ranges = {range},
                                      .cells = {{{1}, {2}, {3}}},
@@ -55,7 +59,12 @@ inline std::map<std::string, satellite::Request> satellite_requests() {
                                    .bounds = {{core::Hlc::from_ms(2000), core::NodeId{7}}},
                                    .wants_reply = true,
                                    .is_incomplete = true}},
-          {"hurry", satellite::Hurry{}}};
+          {"hurry", satellite::Hurry{}},
+          {"resume", satellite::Resume{}},
+          {"upload",
+           satellite::Upload{.streams = {{1, 17, {{{2000, 3}, crdt::entry_payload({}, fields)}}}},
+                             .left = {.entries = 4}}},
+          {"leave", satellite::Leave{}}};
 }
 
 inline std::map<std::string, satellite::Reply> satellite_replies() {
@@ -74,7 +83,14 @@ inline std::map<std::string, satellite::Reply> satellite_replies() {
        {now, watermarks, satellite::Fetched{3, {value}, {deleted}, {core::encode_key("price:3")}}}},
       {"changed",
        {now, {}, satellite::Changed{301, {value, deleted}, 0b10, true, {{now, core::NodeId{7}}}}}},
-      {"declined", {now, {}, satellite::Declined{satellite::Declined::Reason::frozen}}}};
+      {"declined", {now, {}, satellite::Declined{satellite::Declined::Reason::frozen}}},
+      {"resumed",
+       {now, {}, satellite::Resumed{{{}, {{2000, 3}, 17}}, true, core::Hlc::from_ms(2500)}}},
+      {"uploaded",
+       {now,
+        {},
+        satellite::Uploaded{.refused_streams = 0b10,
+                            .problem = satellite::Uploaded::Problem::unusable_key}}}};
 }
 
 }

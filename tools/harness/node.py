@@ -205,9 +205,10 @@ class Node:
     def join(self, member):
         self.cli("join", member.invitation(), check=True)
 
-    def set_scope(self, scope, prefixes, upstreams=None):
-        """Lets the satellites of `scope` read these prefixes from `upstreams` (default: this member). Database 1 is local."""
-        options = [word for prefix in prefixes for word in ("--read", prefix)]
+    def set_scope(self, scope, prefixes, upstreams=None, *, more=()):
+        """Lets the satellites of `scope` read these prefixes from `upstreams` (default: this member). Database 1 is local.
+        `more` has further options, such as --send."""
+        options = [*more] + [word for prefix in prefixes for word in ("--read", prefix)]
         options += [word for member in upstreams or [self] for word in ("--upstream", member.peer_address)]
         self.cli("satellites", "scopes", "set", scope, *options, "--local-db", 1, "--yes", check=True)
 

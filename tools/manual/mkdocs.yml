@@ -78,6 +78,7 @@ nav:
           - operations/kubernetes.md
           - operations/head-office.md
           - operations/satellites.md
+          - operations/uploads.md
           - operations/tokens.md
           - operations/founding.md
       - Plan:

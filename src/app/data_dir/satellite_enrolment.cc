@@ -10,6 +10,7 @@
 #include "core/little_endian.h"
 #include "identity/satellite_invitation.h"
 #include "satellite/saved_state.h"
+#include "satellite/upload_state.h"
 #include "store/discard.h"
 #include "store/durable_files.h"
 #include "store/keep_only.h"
@@ -91,7 +92,11 @@ core::Result<void> forget_earlier_upstreams(ports::Store& store, core::BytesView
     scope.version = {};
     state.scope = std::make_shared<const satellite::Scope>(std::move(scope));
   }
-  return write_meta(store, {{ports::Meta::satellite, state.encode()}});
+  auto uploads = satellite::UploadState::decode(
+      STARLING_TRY(store.read_meta(ports::Meta::uploads)).value_or(""));
+  uploads.has_left = false;
+  return write_meta(
+      store, {{ports::Meta::satellite, state.encode()}, {ports::Meta::uploads, uploads.encode()}});
 }
 
 // A satellite's stamps never leave it, so nobody has to wait for its former id.

@@ -55,8 +55,8 @@ void JoinService::join(const node::ReplyTo& reply_to, identity::Invitation invit
   if (parts_.node.mirror() != nullptr) {
     return reply_to.answer(node::AdminResult{
         false,
-        "this node is a satellite, and that invitation is for a member. Stop it, empty its "
-        "data directory, and join again"});
+        "this node is a satellite, and that invitation is for a member. To make it a member, run "
+        "starling cluster leave, stop it, empty its data directory, and join again"});
   }
   request_ = {reply_to, Purpose::invitation, std::move(invitation), std::move(options)};
   // With --keep-data, SecurePeers refuses the invitation if it leads to this very process.

@@ -53,7 +53,7 @@ std::string_view advice_for_enrolment(const satellite::ConnectionFailure& failur
   if (failure.kind == ConnectionKind::outdated) return "upgrade that member";
   if (failure.refusal == other_version) return "run the same release on both hosts";
   if (failure.refusal == name_taken || failure.refusal == bad_name)
-    return "rename this host, or run on a member: starling satellites invite SCOPE --name NAME";
+    return "run on a member: starling satellites invite SCOPE --name NAME";
   if (failure.refusal == too_many) return "run on a member: starling satellites remove NAME";
   if (failure.refusal == removed || satellite::is_temporary(failure.refusal)) return "try again";
   return "run on a member: starling satellites invite SCOPE";
@@ -215,7 +215,7 @@ void UpstreamService::log(const satellite::ConnectionFailure& failure) {
 // ---- enrolment ----------------------------------------------------------------------------------
 
 void UpstreamService::join(const node::OnReply& answer,
-                           const identity::SatelliteInvitation& invitation) {
+                           const identity::SatelliteInvitation& invitation, bool keeps_data) {
   if (enrolment_.key && enrolment_.invitation == invitation.id() &&
       !is_refused_for_good(status().failure) && !may_be_forgotten()) {
     return answer(node::AdminResult{true, "this node is a satellite of that cluster already",
@@ -225,6 +225,16 @@ void UpstreamService::join(const node::OnReply& answer,
     return answer(node::AdminResult{false, "this node is already joining; try again"});
   if (auto fine = check_may_enrol(); !fine)
     return answer(node::AdminResult{false, fine.error().detail});
+  if (keeps_data && parts_.node.mirror() == nullptr) {
+    return answer(node::AdminResult{
+        false, "only a satellite can join with --keep-data, which keeps what it has to upload"});
+  }
+  if (!keeps_data && parts_.node.has_data_to_upload()) {
+    return answer(node::AdminResult{
+        false,
+        "this satellite has data of its own, which it would upload under its new admission. To do "
+        "that, pass --keep-data; otherwise, stop it, and empty its data directory"});
+  }
   enrol(invitation, answer);
 }
 
@@ -289,7 +299,10 @@ std::vector<std::string> UpstreamService::addresses_for(
 core::Result<void> UpstreamService::show_invitation() {
   const auto& invitation = attempt_->invitation;
   auto hello = parts_.hello;
-  hello.wanted_name = satellite_name_for(parts_.settings.name);
+  // What it has delivered under its name cannot be sent again under another one.
+  const bool keeps_name = enrolment_.key && parts_.node.has_data_to_upload();
+  hello.wanted_name =
+      keeps_name ? enrolment_.answer->grant.name : satellite_name_for(parts_.settings.name);
   attempt_->caller = STARLING_TRY(call(
       attempt_->key,
       {.credential = invitation, .addresses = addresses_for(invitation), .hello = std::move(hello)},

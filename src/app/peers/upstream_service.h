@@ -43,7 +43,8 @@ class UpstreamService {
   // Connects a satellite, and begins to enrol with a new invitation in `[peers] join`.
   void start();
   // `starling join`. Answers with an AdminResult; succeeds without a change if it is repeated.
-  void join(const node::OnReply& answer, const identity::SatelliteInvitation& invitation);
+  void join(const node::OnReply& answer, const identity::SatelliteInvitation& invitation,
+            bool keeps_data);
   // Ends the pauses after failures.
   void retry_now();
 

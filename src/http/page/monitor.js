@@ -490,6 +490,11 @@ function say(first, monitor) {
   at("spoken").textContent = words;
 }
 
+function uploads_fact(uploads) {
+  const waiting = uploads.age_ms === null ? "nothing waiting" : `${shown(uploads.entries)} entries, the oldest from ${ago(uploads.age_ms)}`;
+  return ["Uploads", waiting, escaped(text(uploads.problem) ?? "")];
+}
+
 function satellite_view(satellite) {
   const words = values => Array.isArray(values) && values.length > 0 ? escaped(values.join(", ")) : null;
   const loading = words(satellite.loading);
@@ -499,6 +504,7 @@ function satellite_view(satellite) {
     ["Last in sync", satellite.data_age_ms === null ? "never" : ago(satellite.data_age_ms)],
     ["Prefixes", words(satellite.read) ?? "see starling status", loading && `loading ${loading}`],
     ["Local databases", words(satellite.local_databases) ?? "none"],
+    ...(satellite.uploads ? [uploads_fact(object(satellite.uploads))] : []),
   ]);
 }
 

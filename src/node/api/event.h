@@ -220,7 +220,9 @@ struct Listen {
 struct SatelliteLinkUp {
   satellite::LinkId link;
   std::shared_ptr<const satellite::Scope> scope;  // Not null. A member has checked its own.
-  std::uint64_t process = 0;  // On a satellite: a random number of the upstream's process.
+  std::uint64_t process = 0;         // On a satellite: a random number of the upstream's process.
+  satellite::Sender sender{};        // Required if the scope has uploads.
+  bool has_other_upstreams = false;  // On a satellite: it knows further addresses.
 };
 struct SatelliteLinkDown {
   satellite::LinkId link;

@@ -152,6 +152,9 @@ using OnReply = std::function<void(LocalReply)>;
 struct ReplyTo {
   ClientId client{};  // A LocalCancel of this client drops the call; zero: none does.
   OnReply answer{};
+  // The node has made this call or scan itself. It takes the answer without an effect, as soon as
+  // the body has run, and must not make a further call from there.
+  bool is_of_node = false;
 };
 
 // ---- calls --------------------------------------------------------------------------------------
@@ -342,7 +345,6 @@ struct LocalScan {
   // Scanned::cursor of an earlier answer of any node: the range begins there. If that boundary has
   // gone since, the range begins as given: keys may then be listed again, but none is left out.
   std::uint64_t cursor = 0;
-  bool is_of_node = false;  // The node scans for a call, and takes the answer without an effect.
 };
 
 // Compares two nodes, read-only. Answered by diff::Page; the last page has the summary.

@@ -93,6 +93,7 @@ struct Persisted : replica::Persisted {
   CoherenceHours coherence{};  // From the audit log.
   core::Bytes purge_progress{};
   core::Bytes satellite{};  // See Meta::satellite.
+  core::Bytes uploads{};    // See Meta::uploads.
 };
 
 // Numbers are stored as 8 little-endian bytes. Any other length reads as zero.

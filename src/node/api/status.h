@@ -350,6 +350,7 @@ struct Status {
   core::NodeId forgotten_by{};  // The member that says that this node was forgotten; zero: none.
   std::vector<MemberStatus> members;  // This node, then by name: other members, and nodes alive.
   std::optional<satellite::MirrorStatus> satellite{};  // None on a member.
+  std::optional<satellite::UploadStatus> uploads{};    // None unless a satellite has some.
   Counters counters;
 
   bool is_ready() const { return readiness == Readiness::ready; }

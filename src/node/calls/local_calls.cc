@@ -439,6 +439,7 @@ void LocalCalls::run_admitted(WaitingCall& call, const AttemptTerms& terms) {
 }
 
 void LocalCalls::send_answer(const WaitingCall& call, Answer answer) {
+  if (call.reply_to.is_of_node) return shared_.answer(call.reply_to, std::move(answer));
   const auto& being_cleared = replica_.transaction.being_cleared();
   if (call.is_part) {
     auto whole = split_call_.on_ran(answer, being_cleared);

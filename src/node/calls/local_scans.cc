@@ -109,11 +109,8 @@ void LocalCalls::list_bases(Scan scan) {
                     begin_scan(std::move(scans_paused_.front()));
                     scans_paused_.pop_front();
                   }
-                  auto answer = scan.call.reply_to.answer;
-                  const bool is_of_node = scan.call.is_of_node;
-                  auto scanned = result_of(std::move(scan), std::move(listing));
-                  is_of_node ? answer(std::move(scanned))
-                             : out_.immediately(Reply{answer, std::move(scanned)});
+                  const auto reply_to = scan.call.reply_to;
+                  shared_.answer(reply_to, result_of(std::move(scan), std::move(listing)));
                 });
 }
 
@@ -176,10 +173,9 @@ void LocalCalls::list_keys(WaitingCall& call) {
     list_keys(calls_.wake(*parked));
   };
   ++scans_;
-  begin_scan({.reply_to = {.answer = on_scanned},
+  begin_scan({.reply_to = {.answer = on_scanned, .is_of_node = true},
               .range = std::move(rest),
-              .records = core::limits::scan_records_max,
-              .is_of_node = true});
+              .records = core::limits::scan_records_max});
 }
 
 }

@@ -83,9 +83,12 @@ void ClockGuard::rewind_if_due() {
 void ClockGuard::go_back_to(std::int64_t time_ms) {
   const auto ours = own_clock();
   const auto bound = core::hlc_of({time_ms + limits::set_aside_margin_ms});
-  if (ours.floor > time_ms) return joining_.set_clock_back(bound);
-  joining_.rewind_clock(bound, "this host's clock was " + span_text(ours.lead()) +
-                                   " ahead; restarting to continue at the correct time");
+  if (ours.floor <= time_ms) {
+    joining_.rewind_clock(bound, "this host's clock was " + span_text(ours.lead()) +
+                                     " ahead; restarting to continue at the correct time");
+  } else if (may_set_aside()) {
+    joining_.set_clock_back(bound);
+  }
 }
 
 // ---- the clocks of members ----------------------------------------------------------------------

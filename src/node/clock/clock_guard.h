@@ -7,6 +7,7 @@
 // so it is sent only when the receiver may need it, and the receiver remembers it.
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -46,6 +47,10 @@ class ClockGuard {
   bool is_off() const { return verdict_ == Verdict::off; }
   // Also true in the seconds that this verdict takes, unless a member has confirmed the time.
   bool may_be_off() const;
+
+  // Asked before the writes of a clock that was far ahead are set aside. After false, it is asked
+  // again with each timestamp that demands this.
+  std::function<bool()> may_set_aside = [] { return true; };
 
  private:
   enum class Verdict : std::uint8_t { in_step, member_is_off, off };

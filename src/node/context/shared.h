@@ -46,6 +46,7 @@ struct Shared {
                      [this](auto changes) {
                        delta_log.on_stored(changes, clock.hlc());
                        change_log.on_stored(changes);
+                       if (uploader) uploader(changes);
                        if (follower) follower(changes);
                        early_writes.on_stored(changes, replica.storage.stability.horizon());
                      },
@@ -79,10 +80,14 @@ struct Shared {
     out.immediately(SendFrame{peer, {clock.hlc(), std::move(body)}});
   }
 
+  void answer(const ReplyTo& reply_to, LocalReply reply) {
+    if (reply_to.is_of_node) return reply_to.answer(std::move(reply));
+    out.immediately(Reply{reply_to.answer, std::move(reply)});
+  }
   // Answers a call of a client with the reason why it is refused.
   void refuse(const ReplyTo& reply_to, const Refused& refused) {
     ++counters.refused_calls;
-    out.immediately(Reply{reply_to.answer, refused});
+    answer(reply_to, refused);
   }
   void refuse(const ReplyTo& reply_to, Refusal why) {
     refuse(reply_to, Refused{why, replica.writer.amount_of(why)});
@@ -110,6 +115,8 @@ struct Shared {
   gossip::RumourLog rumours;  // Own writes, until every peer has acknowledged or declined them.
   gossip::DeltaLog delta_log;
   satellite::ChangeLog change_log;
+  // These two see each batch once the store has it.
+  std::function<void(std::span<const ports::Change>)> uploader;  // Only on a satellite.
   std::function<void(std::span<const ports::Change>)> follower;  // See Node::follow_stored.
   Counters counters;
   replica::Clock clock;

@@ -21,7 +21,7 @@ constexpr std::chrono::seconds ask_for_all_interval{8};
 
 void BoundExchange::on_await(LocalAwait call, bool is_stale) {
   auto& waits = shared_.replica.prefix_waits;
-  const auto& [client, on_answer] = call.reply_to;
+  const auto& on_answer = call.reply_to.answer;
   if (is_stale) return shared_.out.immediately(Reply{on_answer, Awaited{Awaited::Outcome::stale}});
   if (waits.is_full())
     return shared_.out.immediately(Reply{on_answer, Awaited{Awaited::Outcome::too_many_waits}});
@@ -31,7 +31,7 @@ void BoundExchange::on_await(LocalAwait call, bool is_stale) {
     if (timeout && timeout->writer) result.writer = name_of_(timeout->writer);
     shared_.out.immediately(Reply{on_answer, std::move(result)});
   };
-  waits.add({client.value, std::move(call.keys), call.deadline, std::move(done)});
+  waits.add({call.reply_to.client.value, std::move(call.keys), call.deadline, std::move(done)});
 }
 
 void BoundExchange::on_request(core::NodeId peer, gossip::BoundsRequest request) {

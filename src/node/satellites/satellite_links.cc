@@ -1,19 +1,24 @@
 #include "node/satellites/satellite_links.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 namespace starling::node {
 
 SatelliteLinks::SatelliteLinks(Shared& shared, const ReadinessTracker& readiness,
-                               ClockGuard& clock_guard, const Persisted& persisted, core::Prng prng)
-    : shared_{shared}, readiness_{readiness}, clock_guard_{clock_guard} {
+                               ClockGuard& clock_guard, LocalCalls& calls,
+                               const Persisted& persisted, core::Prng prng)
+    : shared_{shared}, readiness_{readiness}, clock_guard_{clock_guard}, calls_{calls} {
   if (shared.options.is_satellite) {
     mirror_.emplace(shared.replica, shared.clock, host_, persisted.satellite, prng,
                     mirror_callbacks());
+    uploader_.emplace(shared, calls_, *mirror_, persisted, prng.fork("uploads"));
+    clock_guard.may_set_aside = [this] { return uploader_->make_way_for_clock(); };
   } else {
     upstream_.emplace(shared.replica, shared.clock, host_, shared.change_log,
                       shared.options.repair_bytes_per_second, upstream_callbacks());
+    receiver_.emplace(shared, calls_, upstream_callbacks());
   }
 }
 
@@ -22,11 +27,7 @@ satellite::Upstream::Callbacks SatelliteLinks::upstream_callbacks() {
               [this](satellite::LinkId link, satellite::Reply reply) {
                 shared_.out.immediately(SendOnSatelliteLink{link, std::move(reply)});
               },
-          .drop =
-              [this](satellite::LinkId link, std::string reason) {
-                ++shared_.counters.protocol_errors;
-                shared_.out.immediately(DropSatelliteLink{link, std::move(reason)});
-              },
+          .drop = std::bind_front(&SatelliteLinks::drop, this),
           .refusal = [this] { return refusal(); }};
 }
 
@@ -38,6 +39,7 @@ satellite::Mirror::Callbacks SatelliteLinks::mirror_callbacks() {
           .drop =
               [this](satellite::LinkId link, satellite::LinkProblem problem) {
                 if (problem == satellite::LinkProblem::protocol) ++shared_.counters.protocol_errors;
+                uploader_->on_link_down(link);
                 shared_.out.immediately(
                     DropSatelliteLink{link, std::string{satellite::text_of(problem)}});
               },
@@ -74,28 +76,63 @@ std::optional<satellite::Declined::Reason> SatelliteLinks::refusal() const {
 }
 
 void SatelliteLinks::on_link_up(SatelliteLinkUp event) {
-  if (mirror_) return mirror_->on_link_up(event.link, std::move(event.scope), event.process);
-  upstream_->on_link_up(event.link, std::move(event.scope));
+  if (mirror_) {
+    mirror_->on_link_up(event.link, event.scope, event.process);
+    if (mirror_->has_link(event.link)) uploader_->on_link_up(event);
+  } else {
+    upstream_->on_link_up(event.link, event.scope);
+    receiver_->on_link_up(event);
+  }
 }
 
 void SatelliteLinks::on_link_down(satellite::LinkId link) {
-  mirror_ ? mirror_->on_link_down(link) : upstream_->on_link_down(link);
+  if (mirror_) {
+    mirror_->on_link_down(link);
+    uploader_->on_link_down(link);
+  } else {
+    upstream_->on_link_down(link);
+    receiver_->on_link_down(link);
+  }
 }
 
 void SatelliteLinks::on_message(satellite::LinkId link, satellite::Message message) {
-  if (auto* const reply = std::get_if<satellite::Reply>(&message); reply != nullptr && mirror_)
-    return mirror_->on_reply(link, std::move(*reply));
-  if (auto* const request = std::get_if<satellite::Request>(&message); request && upstream_)
-    return upstream_->on_request(link, std::move(*request));
-  on_link_down(link);
-  ++shared_.counters.protocol_errors;
-  shared_.out.immediately(DropSatelliteLink{link, "it sent a message of the wrong direction"});
+  constexpr auto download = satellite::Lane::download;
+  if (auto* const reply = std::get_if<satellite::Reply>(&message); reply != nullptr && mirror_) {
+    if (lane_of(*reply) == download) return mirror_->on_reply(link, std::move(*reply));
+    return uploader_->on_reply(link, std::move(*reply));
+  }
+  if (auto* const request = std::get_if<satellite::Request>(&message); request && upstream_) {
+    if (lane_of(*request) == download) return upstream_->on_request(link, std::move(*request));
+    return receiver_->on_request(link, std::move(*request));
+  }
+  drop(link, "it sent a message of the wrong direction");
 }
 
-void SatelliteLinks::end_turn() { mirror_ ? mirror_->end_turn() : upstream_->end_turn(); }
+void SatelliteLinks::drop(satellite::LinkId link, std::string reason) {
+  on_link_down(link);
+  ++shared_.counters.protocol_errors;
+  shared_.out.immediately(DropSatelliteLink{link, std::move(reason)});
+}
+
+void SatelliteLinks::end_turn() {
+  mirror_ ? mirror_->end_turn() : upstream_->end_turn();
+  // Most calls find their records in memory, so the next step can follow in the same turn.
+  calls_.resume();
+  do {
+    mirror_ ? uploader_->end_turn() : receiver_->end_turn();
+  } while (calls_.resume());
+}
 
 std::optional<core::Instant> SatelliteLinks::next_deadline() const {
-  return mirror_ ? mirror_->next_deadline() : upstream_->next_deadline();
+  if (calls_.has_ended_some()) return shared_.clock.next_turn();
+  auto earliest = mirror_ ? mirror_->next_deadline() : upstream_->next_deadline();
+  core::keep_earlier(earliest, mirror_ ? uploader_->next_deadline() : receiver_->next_deadline());
+  return earliest;
+}
+
+satellite::Access SatelliteLinks::access_to(core::Space database, core::BytesView user_key) const {
+  const auto access = mirror_->access_to(database, user_key);
+  return access == satellite::Access::none ? uploader_->access_to(database, user_key) : access;
 }
 
 std::vector<satellite::LinkStatus> SatelliteLinks::links() const {

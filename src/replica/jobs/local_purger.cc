@@ -9,7 +9,7 @@
 namespace starling::replica {
 
 void LocalPurger::end_turn() {
-  if (storage_.own_databases.none() || storage_.lifecycle() != Lifecycle::serving) return;
+  if (storage_.own_keys.is_empty() || storage_.lifecycle() != Lifecycle::serving) return;
   if (phase_ == Phase::idle && clock_.instant() >= next_step_at_) begin_step();
   if (phase_ == Phase::idle || !storage_.may_list_purgeable() || must_wait()) return;
   storage_.list_purgeable(after_, storage_.local_horizon, limits::purge_batch_records_max,
@@ -63,7 +63,7 @@ void LocalPurger::on_listed(ports::PurgeListing listing) {
 void LocalPurger::sweep(const ports::PurgeListing& listing) {
   for (const auto& [key, head, value_bytes] : listing.records) {
     const auto base = core::key_for_users(key);
-    if (storage_.is_local(key) && storage_.records.metadata_filter().may_have(base))
+    if (storage_.own_keys.contains(key) && storage_.records.metadata_filter().may_have(base))
       sweeper_.visit(base, true);
   }
 }
@@ -73,7 +73,7 @@ bool LocalPurger::remove(const ports::PurgeListing& listing,
   bool has_all = true;
   std::vector<core::BytesView> to_visit;
   for (const auto& [key, head, value_bytes] : listing.records) {
-    if (!storage_.is_local(key)) continue;
+    if (!storage_.own_keys.contains(key)) continue;
     const auto base = core::key_for_users(key);
     const bool has_metadata = storage_.records.metadata_filter().may_have(base);
     const bool is_in_use = touched.contains(key) || storage_.pending_reads().is_waited_for(key) ||

@@ -1,6 +1,6 @@
 #pragma once
 // Removes the dead records of a satellite's own keys a minute after their death. No other node has
-// these keys, so no horizon is needed, and that of the upstream stands still while it is offline.
+// these records, so no horizon is needed. That of the upstream stands still during an outage.
 //
 //   new bound ─▶ sweeping: the keys whose TTLs it has passed ─▶ removing ─▶ idle
 //

@@ -723,7 +723,7 @@ void RecordTable::count(core::BytesView key, const core::RecordHead& head, bool 
   const std::uint64_t one = added ? 1 : minus_one;
   const auto space = core::space_of(key);
   if (space != 0) add_live(live_, key, head, one);
-  if (space == core::documents) ++document_changes_;
+  if (space == core::documents && !core::is_receipt(key)) ++document_changes_;
   if (head.tombstone) {
     tombstones_ += one;
     tombstone_bytes_ += one * (key.size() + stamp_bytes);

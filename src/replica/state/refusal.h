@@ -28,7 +28,7 @@ enum class Refusal : std::uint8_t {
   leaving,            // The node is handing over its data, to leave the cluster.
   left,               // It has done so.
   forgotten,          // It has handed over at its last shutdown, and was forgotten afterwards.
-  out_of_scope,       // This node is a satellite, and the key is not in a local database.
+  out_of_scope,       // This node is a satellite, and the key is not one of its own.
 };
 
 enum class Lifecycle : std::uint8_t { starting, serving, renewing, stopping };

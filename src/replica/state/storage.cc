@@ -183,7 +183,7 @@ void Storage::look_again(const core::Bytes& key) {
     if (stored.presence != ports::Presence::corrupt) return;
     note_corrupt(key, stored.record.head);
     // If the members have purged its key, nothing would ever replace a mirrored record.
-    if (options.is_satellite && !core::is_derived(key) && !is_local(key)) discard(key);
+    if (options.is_satellite && !core::is_derived(key) && !own_keys.contains(key)) discard(key);
   });
 }
 

@@ -5,7 +5,6 @@
 //
 //   list, read, when_readable ─▶ outbox ─▶ request to the driver ─▶ callback, in a later turn
 
-#include <bitset>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -26,6 +25,7 @@
 #include "replica/state/options.h"
 #include "replica/state/origins_seen.h"
 #include "replica/state/outbox.h"
+#include "replica/state/own_keys.h"
 #include "replica/state/pending_reads.h"
 #include "replica/state/record_table.h"
 #include "replica/state/refusal.h"
@@ -74,14 +74,9 @@ class Storage {
   void journal(ports::Kept conflict, bool is_combined = false);
 
   // ---- satellites -------------------------------------------------------------------------------
-  // Whether the record belongs to a key that never leaves this satellite. False on a member.
-  bool is_local(core::BytesView key) const {
-    const auto space = core::space_of(core::key_for_users(key));
-    return space < core::databases && own_databases[space];
-  }
   // The horizon that applies to the key with this base record.
   core::Hlc horizon_of(core::BytesView base) const {
-    return options.is_satellite && is_local(base) ? local_horizon : stability.horizon();
+    return options.is_satellite && own_keys.contains(base) ? local_horizon : stability.horizon();
   }
   // These two require that the record and the metadata of its key are pinned.
   // False if the record is absent or dead, or its key has nothing that clients can read.
@@ -176,8 +171,8 @@ class Storage {
   core::Hlc last_placeholder_at;
   // Keys being copied in parts. Peers' records for them are refused, and arrive later by repair.
   std::set<core::Bytes, std::less<>> isolated_keys;
-  // On a satellite: the local databases, and up to where LocalPurger removes their dead records.
-  std::bitset<core::databases> own_databases;
+  // On a satellite: its own keys, and up to where LocalPurger removes their dead records.
+  OwnKeys own_keys;
   core::Hlc local_horizon{};
 
  private:

@@ -8,6 +8,7 @@
 #include "core/guards.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
+#include "core/prng.h"
 #include "replica/write/sweeper.h"
 #include "replica/write/transaction.h"
 
@@ -131,6 +132,7 @@ StreamId Stream::add(std::span<const core::Bytes> fields, std::optional<StreamId
   const auto generation = collection_.generation_to_write(Type::stream);
   const auto now = collection_.new_stamp(generation);
   const auto payload = crdt::entry_payload(last < now.hlc ? last : core::Hlc{}, fields);
+  if (open_.storage().own_keys.outboxes.contains(open_.key())) id = unique_id(now.hlc);
   collection_.stream_state().id_to_give = id ? *id : new_id();
   collection_.put_new(Type::stream, {crdt::entry_name(now), payload}, generation, now);
   collection_.stream_state().id_to_give.reset();
@@ -276,6 +278,16 @@ StreamId Stream::new_id() {
   const auto now_ms = open_.clock().hlc().ms();
   last = last.ms == now_ms ? last.next() : StreamId{now_ms};
   return std::max(last, state_.last_id.next());
+}
+
+// An old copy of a satellite's disk may boot with the same date as the original once did. If it
+// gave the same id to another entry, consumers would take that for a duplicate.
+StreamId Stream::unique_id(core::Hlc stamped) const {
+  constexpr std::uint64_t steps = 1'000'000;
+  const auto step = 1 + core::Prng{open_.storage().options.run_seed ^ stamped.value}.below(steps);
+  const auto& last = state_.last_id;
+  return stamped.ms() > last.ms ? StreamId{stamped.ms(), step}
+                                : StreamId{last.ms, last.sequence + step};
 }
 
 void Stream::show(core::BytesView name, bool is_restored) {

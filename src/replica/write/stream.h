@@ -60,7 +60,8 @@ class Stream {
 
   // Does nothing if the stream exists.
   void create();
-  // `id` is above StreamState::last_id; none: from the clock. Returns it.
+  // `id` is above StreamState::last_id; none: from the clock. Returns it. In a satellite's outbox,
+  // the id always comes from the clock, and its sequence number is random.
   crdt::StreamId add(std::span<const core::Bytes> fields, std::optional<crdt::StreamId> id = {});
   // Writes an element again that was lost or deleted.
   void restore(core::BytesView name, core::BytesView payload);
@@ -100,6 +101,7 @@ class Stream {
   core::Hlc last_shown(core::NodeId writer);
   std::optional<core::Hlc> awaited(const core::Stamp& entry, core::BytesView wait);
   crdt::StreamId new_id();
+  crdt::StreamId unique_id(core::Hlc stamped) const;
   void show(core::BytesView name, bool is_restored);
   void index(core::BytesView name, crdt::StreamId id, bool is_restored);
   void add_waiting(core::BytesView name, core::Bytes wait);

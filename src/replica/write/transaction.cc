@@ -492,7 +492,7 @@ const core::Record* Transaction::change(Slot& slot, How how, core::Record&& afte
   const auto is_own = [](How one) { return one == How::written || one == How::amended; };
   if (is_own(how) && !is_own(slot.how)) own_.push_back(&slot);
   // The commands check this, too. A mirrored record with a local stamp would hide the members' one.
-  if (storage_.options.is_satellite && is_own(how) && !storage_.is_local(key))
+  if (storage_.options.is_satellite && is_own(how) && !storage_.own_keys.contains(key))
     refuse(Refusal::out_of_scope);
   if (slot.how == How::unchanged && (core::is_element(key) || how == How::derived)) {
     ++elements_changed_;

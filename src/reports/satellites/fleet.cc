@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <chrono>
 #include <map>
 #include <utility>
 #include <vector>
@@ -36,6 +37,11 @@ SatelliteMetrics count_satellites(const SatelliteView& view, const core::BySpace
     metrics.behind += where.report.state == SatelliteState::behind;
     metrics.away += where.report.state == SatelliteState::away;
     metrics.removed += where.report.state == SatelliteState::removed;
+    if (const auto upload = view.directory.last_upload_of(host)) {
+      const auto age_ms = std::max<std::int64_t>(view.now.wall.ms - upload->time.signed_ms(), 0);
+      const core::Duration age = std::chrono::milliseconds{age_ms};
+      metrics.last_upload_ago = std::min(metrics.last_upload_ago.value_or(age), age);
+    }
     if (!view.directory.is_contested(host) || ++metrics.contested > 1) return;
     metrics.problem = {"satellites", api::Level::warning,
                        "two hosts have claimed the satellite name " + host.name +
@@ -70,9 +76,12 @@ std::string scopes_json(const policy::SatelliteDirectory& directory) {
   for (const auto& [name, scope] : directory.scopes()) {
     api::ListedScope row{.name = name,
                          .db = scope.database,
+                         .keep_ms = scope.keep_ms,
+                         .bytes_per_day = scope.bytes_per_day,
                          .upstreams = scope.addresses,
                          .satellites = satellites[name]};
     for (const auto& prefix : scope.read) row.read.push_back({.prefix = prefix});
+    for (const auto& stream : scope.send) row.send.push_back({.prefix = stream});
     for (unsigned database = 0; database < core::databases; ++database) {
       if (scope.local_databases[database]) row.local_dbs.push_back(database);
     }
@@ -112,6 +121,12 @@ std::string satellites_json(const SatelliteView& view) {
     if (!where.member.empty()) row.member = where.member;
     if (!release.empty()) row.release = release;
     if (contact_ms != 0) row.last_contact_ms = now_ms - std::min(now_ms, contact_ms);
+    const auto scope = view.directory.find_scope(row.scope);
+    row.uploads = scope && (*scope)->has_uploads();
+    if (const auto upload = view.directory.last_upload_of(host)) {
+      row.last_upload_ms = now_ms - std::min(now_ms, upload->time.ms());
+      row.backlog_entries = upload->left.entries;
+    }
     list.satellites.push_back(std::move(row));
   });
   return api::to_line(list);

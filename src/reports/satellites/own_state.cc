@@ -28,7 +28,7 @@ constexpr std::chrono::seconds connect_grace{10};
 
 constexpr auto enrol_again =
     "run starling satellites invite SCOPE --name NAME on a member, and starling join INVITATION "
-    "here";
+    "here, with --keep-data if this satellite uploads";
 constexpr auto wait_for_member = "wait; if this lasts, run starling doctor on that member";
 
 // ---- the link -----------------------------------------------------------------------------------
@@ -55,8 +55,12 @@ Remedy remedy_for(satellite::LinkProblem problem) {
   using enum satellite::LinkProblem;
   if (problem == older_scope)
     return {"wait; if this lasts, run starling satellites scopes set on a member again"};
-  if (problem == local_database)
-    return {"on a member, give the scope another --db with starling satellites scopes set", true};
+  if (problem == own_keys) {
+    return {
+        "on a member, give the scope another --db or other prefixes with starling satellites "
+        "scopes set",
+        true};
+  }
   return {wait_for_member};
 }
 
@@ -157,7 +161,11 @@ Level level_by_age(const node::Status& status) {
 
 Finding offline_finding(const node::Status& status, const ConnectionStatus& connection) {
   const auto& mirror = *status.satellite;
-  const auto remedy = remedy_for(connection, mirror);
+  auto remedy = remedy_for(connection, mirror);
+  if (const auto at = remedy.advice.find("NAME"); at != std::string::npos && status.uploads)
+    remedy.advice.replace(at, 4, connection.name.empty() ? "NAME" : connection.name);
+  if (status.leave.state == node::LeaveState::removed)
+    remedy.advice = "stop starlingd, and delete its data directory";
   return {"upstream", remedy.needs_operator ? Level::failure : level_by_age(status),
           why_offline(connection) + last_in_sync_text(mirror) +
               node::retry_text(connection.retry_in.value_or(core::Duration{})),
@@ -193,6 +201,90 @@ Finding scope_finding(const MirrorStatus& mirror) {
                       mirror.is_erasing ? "; keys that have left it are being removed" : "")};
 }
 
+// ---- uploads ------------------------------------------------------------------------------------
+
+struct UploadTrouble {
+  const char* cause = "";
+  const char* advice = "";
+  bool needs_operator = false;
+};
+
+UploadTrouble trouble_of(satellite::UploadStatus::Problem problem) {
+  using enum satellite::UploadStatus::Problem;
+  switch (problem) {
+    case rate:
+      return {"this satellite has used up its scope's daily allowance, so uploads are slow",
+              "wait; or repeat starling satellites scopes set on a member, with a higher --rate"};
+    case unusable_key:
+      return {
+          "the upstream cannot write one of the keys, usually because it has another type there",
+          "starling status names the key; rename or delete it on a member", true};
+    case busy:
+      return {"the upstream is refusing writes", wait_for_member};
+    case disk_full:
+      return {"the upstream's disk is full", "free up space on that member"};
+    case not_granted:
+      return {"the upstream has an older version of the scope, which lacks one of the uploads",
+              "run starling satellites scopes set on a member again", true};
+    case retired:
+      return {"this satellite has data that its scope no longer lets it upload",
+              "starling status names the key; add it to the scope again, or delete it here", true};
+    case left:
+      return {"this satellite has left its cluster",
+              "stop starlingd, and delete its data directory", true};
+    case none:
+      break;
+  }
+  return {};
+}
+
+std::optional<std::int64_t> in_ms(std::optional<core::Duration> duration) {
+  return duration.transform([](auto time) { return core::ms_of(time); });
+}
+
+api::Uploads uploads_report(const satellite::UploadStatus& uploads) {
+  const auto trouble = trouble_of(uploads.problem);
+  api::Uploads report{.entries = uploads.backlog.entries,
+                      .age_ms = in_ms(uploads.age),
+                      .confirmed = uploads.is_confirmed,
+                      .problem = trouble.cause,
+                      .needs_operator = trouble.needs_operator,
+                      .last_upload_ms = in_ms(uploads.last_upload_ago)};
+  if (!uploads.key.empty()) report.problem_key = uploads.key;
+  for (const auto& [key, entries, age] : uploads.streams)
+    report.streams.push_back({key, entries, in_ms(age)});
+  return report;
+}
+
+Finding uploads_finding(const satellite::UploadStatus& uploads, bool is_linked) {
+  const auto backlog =
+      !uploads.age ? "nothing is waiting"
+                   : fmt::format("{} {} waiting, the oldest for {}", uploads.backlog.entries,
+                                 uploads.backlog.entries == 1 ? "entry is" : "entries are",
+                                 node::span_text(core::ms_of(*uploads.age)));
+  const bool is_late = uploads.age >= stale_after;
+  if (uploads.problem != satellite::UploadStatus::Problem::none) {
+    const auto [cause, advice, needs_operator] = trouble_of(uploads.problem);
+    const bool is_stuck =
+        needs_operator || (is_late && uploads.problem != satellite::UploadStatus::Problem::rate);
+    return {"uploads", is_stuck ? Level::failure : Level::warning,
+            fmt::format("{}; {}", cause, backlog), advice};
+  }
+  if (uploads.missing_entries > 0) {
+    return {"uploads", Level::warning,
+            fmt::format("an upstream has lacked {} entries that this satellite had delivered and "
+                        "trimmed; {}",
+                        uploads.missing_entries, backlog),
+            "if the members were restored from a backup, those entries are lost; a longer --keep "
+            "would have covered them. Restart starlingd to clear this warning"};
+  }
+  if (!is_linked && uploads.age)
+    return {"uploads", Level::warning, backlog, "keep this disk until the link works again"};
+  if (is_late)
+    return {"uploads", Level::warning, backlog, "wait; starling check shows the progress"};
+  return {"uploads", Level::ok, backlog};
+}
+
 }
 
 api::SatelliteStatus satellite_status(const node::Status& status,
@@ -207,13 +299,15 @@ api::SatelliteStatus satellite_status(const node::Status& status,
       .name = connection.name,
       .loading = mirror.loading,
       .upstream_address = is_linked ? connection.upstream_address : connection.failure.address,
-      .data_age_ms = mirror.data_age.transform([](auto age) { return core::ms_of(age); }),
-      .records_stored = mirror.records_stored};
+      .data_age_ms = in_ms(mirror.data_age),
+      .records_stored = mirror.records_stored,
+      .uploads = status.uploads.transform(uploads_report)};
   if (is_linked) report.upstream = connection.upstream_name;
   if (!mirror.scope) return report;
   report.scope = mirror.scope->name;
   report.database = mirror.scope->database;
   report.read = mirror.scope->read;
+  report.send = mirror.scope->send;
   for (core::Space database = 0; database < core::databases; ++database) {
     if (mirror.scope->local_databases[database]) report.local_databases.push_back(database);
   }
@@ -238,11 +332,15 @@ void add_mirror_findings(const node::Status& status, const ConnectionStatus& con
     findings.push_back(mirrored_data_finding(status, connection));
   }
   if (mirror.scope) findings.push_back(scope_finding(mirror));
+  if (status.uploads)
+    findings.push_back(
+        uploads_finding(*status.uploads, mirror.state != MirrorStatus::State::offline));
   if (!status.pairs.is_in_use()) return;
-  findings.push_back({"pairs", Level::failure,
-                      "the setting ack asks for a second host, but a satellite's writes never "
-                      "leave it",
-                      "set ack = \"durable\", and restart starlingd"});
+  findings.push_back(
+      {"pairs", Level::failure,
+       "the setting ack asks for a second host, but a satellite has none; use WAIT 1 "
+       "for uploads",
+       "set ack = \"durable\", and restart starlingd"});
 }
 
 }

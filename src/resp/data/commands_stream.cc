@@ -165,6 +165,27 @@ bool fit_one_entry(DataCall& call, std::span<const core::Bytes> fields) {
   return !call.is_stopped;
 }
 
+bool is_outbox(const DataCall& call) {
+  const auto& service = call.service;
+  return service.is_satellite && service.world.access_to(call.request.database, call.argument(1)) ==
+                                     satellite::Access::outbox;
+}
+
+// Why a satellite could never upload this entry; empty: it can.
+std::string_view why_not_uploaded(core::BytesView id, std::span<const core::Bytes> fields) {
+  if (id != "*") return "ERR a satellite assigns the IDs of the streams that it sends; use *";
+  switch (
+      satellite::problem_with_entry(std::vector<core::BytesView>(fields.begin(), fields.end()))) {
+    case satellite::EntryProblem::reserved_field:
+      return "ERR the upstream adds the fields _satellite and _id; use other names";
+    case satellite::EntryProblem::too_large:
+      return "ERR the entry is too large to be uploaded: the limits are 1 MiB and 65,534 fields";
+    case satellite::EntryProblem::none:
+      break;
+  }
+  return {};
+}
+
 // Returns the trim that follows. None: the reply is written.
 std::optional<Trim> add_entry(DataCall& call, Stream& stream, const TrimOptions& options) {
   const auto fields = std::span<const core::Bytes>{call.request.arguments}.subspan(options.end + 1);
@@ -177,10 +198,14 @@ std::optional<Trim> add_entry(DataCall& call, Stream& stream, const TrimOptions&
         call, "ERR The stream has exhausted the last possible ID, unable to add more items");
   }
   const auto& wanted = call.argument(options.end);
+  const bool is_uploaded = is_outbox(call);
+  if (const auto why = is_uploaded ? why_not_uploaded(wanted, fields) : ""; !why.empty())
+    return reply_error(call, why);
   const auto id = wanted == "*" ? std::nullopt : chosen_id(call, stream, wanted);
   if ((wanted != "*" && !id) || !fit_one_entry(call, fields)) return std::nullopt;
   const auto added = stream.add(fields, id);
-  auto trim = plan_trim(call, stream, options);
+  // An application's usual MAXLEN must not cost entries that have not been delivered.
+  auto trim = is_uploaded ? Trim{} : plan_trim(call, stream, options);
   trim.added = added;
   return trim;
 }

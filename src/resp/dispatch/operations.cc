@@ -95,7 +95,7 @@ std::string text_of(const node::Refused& refused) {
     case node::Refusal::left:
       return "READONLY this node has left the cluster; write to a member";
     case node::Refusal::out_of_scope:
-      return "NOPERM this satellite can write only to its local databases; see starling status";
+      return "NOPERM this satellite cannot write that key; starling status shows its scope";
     case node::Refusal::forgotten:
       return "READONLY this node was removed from the cluster after its last shutdown; see "
              "starling doctor";

@@ -27,13 +27,12 @@ using satellite::Access;
 // The subcommands of STARLING that work on a satellite. All others are refused, so a new one is
 // safe by default. Local keys reach the rescue list if the clock goes back by more than a day.
 constexpr std::string_view subcommands_of_satellites =
-    " ack arriving await backlog check diff diffnext forecast help history join metrics monitor"
+    " ack arriving await backlog check diff diffnext forecast help history join leave metrics "
+    "monitor"
     " rescue status stream tuning verify ";
 
 // Continues "this host is a satellite".
 std::string_view advice_instead_of(std::string_view subcommand) {
-  if (subcommand == "leave")
-    return "; to retire it, run starling satellites remove NAME on a member";
   if (subcommand == "backup") {
     return ", so it can download its prefixes again; to save a local database, run starling kv "
            "export --db N";
@@ -50,7 +49,7 @@ class ScopeCheck {
 
   // NOPERM comes before LOADING, because a retry would not help.
   std::string refusal_of(const Command& command) && {
-    const auto name = command.name;
+    const auto name = command_ = command.name;
     if (name == "starling|await") {
       need_some_keys_under(words_[2]);
     } else if (name == "copy") {
@@ -97,16 +96,32 @@ class ScopeCheck {
   }
 
   void need_key(std::size_t at, KeyUse use, core::Space database) {
-    const auto access = world_.access_to(database, words_[at]);
+    const auto& key = words_[at];
+    const auto access = world_.access_to(database, key);
     if (access == Access::full) return;
-    if (access == Access::no_scope) {
+    if (access == Access::no_scope || access == Access::preparing) {
       is_loading_ = true;
     } else if (use != KeyUse::read) {
-      deny("write", words_[at], database);
+      need_write(key, access, database);
     } else if (access == Access::none) {
-      deny("read", words_[at], database);
+      deny("read", key, database);
     } else {
       is_loading_ |= access == Access::loading;
+    }
+  }
+
+  void need_write(core::BytesView key, Access access, core::Space database) {
+    if (access == Access::outbox && command_ == "xadd") return;
+    const auto action = action_on("write", key);
+    if (access == Access::outbox) {
+      deny(action, "; it sends that stream and trims it by itself, so only XADD can change it");
+    } else if (access == Access::closed) {
+      deny(action, "; it is leaving its cluster, or has left");
+    } else if (access == Access::retired) {
+      if (!is_among(" del unlink ", command_))
+        deny(action, "; that key is no longer uploaded, and can only be read or deleted");
+    } else {
+      deny("write", key, database);
     }
   }
 
@@ -122,12 +137,16 @@ class ScopeCheck {
   // The node waits for the downloads by itself. But keys outside the scope would never arrive.
   void need_some_keys_under(core::BytesView prefix) {
     if (scope_ == nullptr) return void(is_loading_ = true);
-    if (!is_local(database_) && !scope_->reads_some(database_, prefix))
+    if (world_.access_to(database_, prefix) == Access::none &&
+        !scope_->reads_some(database_, prefix))
       deny("read", prefix, database_);
   }
 
+  static std::string action_on(std::string_view verb, core::BytesView key) {
+    return fmt::format("{} '{}'", verb, key.substr(0, limits::denied_name_bytes_max));
+  }
   void deny(std::string_view verb, core::BytesView key, core::Space database) {
-    const auto action = fmt::format("{} '{}'", verb, key.substr(0, limits::denied_name_bytes_max));
+    const auto action = action_on(verb, key);
     if (database == scope_->database) return deny(action);
     deny(action, fmt::format("; database {} is not in that scope", database));
   }
@@ -164,6 +183,7 @@ class ScopeCheck {
   const satellite::Scope* const scope_;
   const std::span<const core::Bytes> words_;
   const core::Space database_;
+  std::string_view command_;
   std::string denial_;  // The first.
   bool is_loading_ = false;
 };

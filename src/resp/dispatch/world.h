@@ -42,7 +42,7 @@ class World {
   virtual std::optional<std::string> scope_in(core::Space) const { return std::nullopt; }
 
   // It does not change while the process runs. Only a satellite may be asked the next two, which
-  // are those of satellite::Mirror.
+  // are those of satellite::Mirror and node::Node.
   virtual bool is_satellite() const { return false; }
   virtual const satellite::Scope* scope() const { return nullptr; }
   virtual satellite::Access access_to(core::Space, core::BytesView /*user_key*/) const {
@@ -87,6 +87,7 @@ struct JoinRequest {
 // Makes this node a satellite.
 struct SatelliteJoinRequest {
   identity::SatelliteInvitation invitation;
+  bool keeps_data = false;  // A satellite uploads its own keys under the new admission.
 };
 
 struct BackupRequest {

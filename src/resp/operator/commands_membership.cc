@@ -128,9 +128,10 @@ std::optional<InvitationRequest> invitation_request_of(const Request& request) {
 std::unique_ptr<Operation> join_as_satellite(Caller caller, const Request& request, Reply& reply) {
   auto invitation = identity::SatelliteInvitation::parse(request.arguments[2]);
   if (!invitation) return refuse(reply, "ERR " + invitation.error().detail);
-  if (request.arguments.size() > 3)
-    return refuse(reply, "ERR a satellite cannot join with --keep-data, --force or --voters");
-  return ask_daemon(caller, SatelliteJoinRequest{*std::move(invitation)});
+  ArgumentReader in{request.arguments, 3};
+  const bool keeps_data = in.accept("keepdata");
+  if (in.has_more()) return refuse(reply, "ERR a satellite cannot join with --force or --voters");
+  return ask_daemon(caller, SatelliteJoinRequest{*std::move(invitation), keeps_data});
 }
 
 }

@@ -163,9 +163,7 @@ std::unique_ptr<Operation> wait(Caller caller, Request& request, Reply& reply) {
   if (!peers) return refuse(reply, texts::not_an_integer);
   const auto deadline = deadline_of_wait(caller, request.arguments[2]);
   if (!deadline) return refuse(reply, deadline.error());
-  // No other host will ever hold a satellite's writes, so waiting would not change the answer.
-  const auto asked =
-      caller.service.is_satellite || *peers < 0 ? 0 : static_cast<std::uint64_t>(*peers);
+  const auto asked = static_cast<std::uint64_t>(std::max<std::int64_t>(*peers, 0));
   return std::make_unique<WaitOperation>(caller, asked, *deadline);
 }
 
@@ -175,9 +173,9 @@ std::unique_ptr<Operation> starling_await(Caller caller, Request& request, Reply
   const auto deadline = deadline_of_wait(caller, request.arguments[3]);
   if (!deadline) return refuse(reply, deadline.error());
   const auto& service = caller.service;
-  // A local database has no other writers.
+  // A satellite's own keys have no other writers.
   if (service.is_satellite &&
-      service.world.access_to(request.database, prefix) == satellite::Access::full) {
+      satellite::is_own(service.world.access_to(request.database, prefix))) {
     reply.ok();
     return nullptr;
   }

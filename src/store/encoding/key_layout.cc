@@ -64,6 +64,8 @@ constexpr MetaName meta_names[] = {
     {ports::Meta::followed, "followed"},
     {ports::Meta::history, "history"},
     {ports::Meta::satellite, "satellite"},
+    {ports::Meta::uploads, "uploads"},
+    {ports::Meta::upload_number, "upload_number"},
     {ports::Meta::last_placeholder, "last_placeholder"},
 };
 static_assert(std::size(meta_names) == std::to_underlying(ports::Meta::last_placeholder) + 1);

@@ -102,7 +102,7 @@ TEST_CASE("a refusal that cannot end by itself fails immediately") {
 TEST_CASE("each problem that the upstream cannot diagnose, and each shortfall, has its advice") {
   std::set<std::string> advice;
   using enum satellite::LinkProblem;
-  for (const auto problem : {frozen, older_scope, local_database}) {
+  for (const auto problem : {frozen, older_scope, own_keys}) {
     auto from = offline(ConnectionFailure::Kind::dropped);
     from.node.satellite->problem = problem;
     CHECK(advice.insert(about("upstream", from).fix).second);

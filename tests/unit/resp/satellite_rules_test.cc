@@ -173,9 +173,6 @@ TEST_CASE("a satellite never promises a second copy of a write") {
   Shop shop;
   CHECK(shop.ask("STARLING ACK 2").contains("no second host"));
   CHECK(shop.ask("STARLING ACK DURABLE") == "+OK\r\n");
-  shop.ask("WAIT 1 0");
-  REQUIRE(shop.node.waits.size() == 1);
-  CHECK(shop.node.waits[0].peers == 0);
 }
 
 TEST_CASE("a satellite refuses the commands of members, and says what to run instead") {
@@ -187,7 +184,8 @@ TEST_CASE("a satellite refuses the commands of members, and says what to run ins
     CAPTURE(command.name);
     const std::vector<core::Bytes> words(5, "price:");
     const bool is_refused = !satellite_refusal(shop.world, command, words, 0).empty();
-    const bool is_allowed = command.name == "starling|join" || command.name == "starling|rescue";
+    const bool is_allowed = command.name == "starling|join" || command.name == "starling|rescue" ||
+                            command.name == "starling|leave";
     if (command.has(flag_operator)) CHECK(is_refused != is_allowed);
   }
   CHECK(shop.refusal("STARLING VERIFY 0").empty());

@@ -76,6 +76,11 @@ struct Office final : SatelliteRegistry {
     const auto found = hosts.find(core::Bytes{key});
     return found == hosts.end() ? std::nullopt : std::optional{found->second};
   }
+  void remove(const SatellitePeer& peer, std::function<void()> done) override {
+    left.push_back(peer.name);
+    done();
+  }
+  std::vector<std::string> left;
   bool is_loaded() const override { return true; }
   void on_link_up(const SatellitePeer&) override { CHECK(++linked <= hosts.size()); }
   void on_link_down(const SatellitePeer&, const std::string& reason) override {

@@ -31,6 +31,8 @@ std::string warning_of(const api::Status& status) {
            "since then come back. If any member still exists, run starling invite there and\n"
            "starling join --keep-data INVITATION here instead.\n"
            "All join tokens in the backup are revoked; see starling cluster token create.\n"
+           "Satellites that were removed since the backup are admitted again, and those that were\n"
+           "admitted since are unknown; check starling satellites list.\n"
            "The new cluster has no voters; see starling policy voters plan.";
   }
   if (status.in_first_sync) {

@@ -189,10 +189,22 @@ Outcome<Checked> await_equality(const Check& command, Client& client, const api:
   }
 }
 
+// Whether the upstream has all that the satellite's clients had written this long ago.
+bool has_uploaded(const api::SatelliteStatus& satellite, Milliseconds ago) {
+  const auto& uploads = satellite.uploads;
+  if (!uploads) return true;
+  return uploads->confirmed && !uploads->needs_operator && uploads->age_ms < ago.count();
+}
+
+std::string why_unconfirmed(const api::SatelliteStatus& satellite, Milliseconds took) {
+  if (!satellite.is_in_sync()) return escaped(satellite.why_not_in_sync);
+  if (has_uploaded(satellite, took)) return "its upstream has not confirmed that it has all writes";
+  return "it has not finished uploading: " + backlog_text(*satellite.uploads);
+}
+
 void report_upstream(const api::SatelliteStatus& satellite, bool is_confirmed, Milliseconds took,
                      Output& output) {
-  const auto why = satellite.is_in_sync() ? "its upstream has not confirmed that it has all writes"
-                                          : satellite.why_not_in_sync;
+  const auto why = why_unconfirmed(satellite, took);
   if (output.is_json()) {
     return output.line(api::dump({{"type", "check"},
                                   {"equal", is_confirmed},
@@ -206,7 +218,7 @@ void report_upstream(const api::SatelliteStatus& satellite, bool is_confirmed, M
                                    took_text(took)));
   }
   output.line(fmt::format("{} after {}: {}", output.painted(Paint::bad, "not in sync"),
-                          took_text(took), escaped(why)));
+                          took_text(took), why));
   output.line(data_age_text(satellite));
   output.next("starling doctor");
 }
@@ -242,15 +254,18 @@ Outcome<Exit> await_upstream(const Check& command, Client& client, Context conte
     const auto age_ms = satellite.data_age_ms.value_or(INT64_MAX);
     if (age_ms < last_age_ms) ++replies;
     last_age_ms = age_ms;
-    const bool is_confirmed = replies >= 2 && satellite.is_in_sync();
-    if (is_confirmed || satellite.needs_operator || took >= command.within) {
+    const bool is_confirmed =
+        replies >= 2 && satellite.is_in_sync() && has_uploaded(satellite, took);
+    // The satellite has meanwhile repeated an upload that was refused.
+    const bool is_refused = replies >= 3 && satellite.uploads && satellite.uploads->needs_operator;
+    const bool is_stuck = satellite.needs_operator || is_refused;
+    if (is_confirmed || is_stuck || took >= command.within) {
       output.end_progress();
       report_upstream(satellite, is_confirmed, took, output);
       return is_confirmed ? Exit::yes : Exit::no;
     }
-    output.progress(fmt::format(
-        "waiting for {}: {}", took_text(took),
-        satellite.is_in_sync() ? "asking the upstream" : escaped(satellite.why_not_in_sync)));
+    output.progress(
+        fmt::format("waiting for {}: {}", took_text(took), why_unconfirmed(satellite, took)));
     std::this_thread::sleep_for(std::min(between_looks, command.within - took));
   }
 }

@@ -235,11 +235,11 @@ Outcome<api::Status> await_first_download(Context context) {
 }
 
 Outcome<Exit> join_as_satellite(const Join& command, Context context) {
-  if (command.keeps_data || command.is_forced || !command.decision.empty()) {
-    return failure("a satellite cannot join with --keep-data, --force or --voters",
-                   "starling join INVITATION");
-  }
-  const auto reply = STARLING_TRY(ask_to_join(context, {"STARLING", "JOIN", command.invitation}));
+  if (command.is_forced || !command.decision.empty())
+    return failure("a satellite cannot join with --force or --voters", "starling join INVITATION");
+  std::vector<std::string> words{"STARLING", "JOIN", command.invitation};
+  if (command.keeps_data) words.emplace_back("KEEPDATA");
+  const auto reply = STARLING_TRY(ask_to_join(context, words));
   const bool is_changed = reply.code != api::Reason::already_member;
   const auto status = STARLING_TRY(await_first_download(context));
   const auto& satellite = *status.satellite;
@@ -395,6 +395,7 @@ this first sync and shows its progress. If you interrupt the command, the sync c
 An invitation from starling satellites invite makes an empty host a satellite. After starling
 cluster leave, it does so for a former member, which keeps the keys of its scope and erases all
 other data. A satellite can join with a new invitation, and keeps what its new scope allows.
+It needs --keep-data if it has data of its own to upload.
 
 If the package is installed but not yet configured, run this as root. It then also creates the
 configuration and starts the service.

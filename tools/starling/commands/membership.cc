@@ -11,6 +11,7 @@
 
 #include "api/json.h"
 #include "api/satellites.h"
+#include "api/status.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
@@ -77,6 +78,14 @@ Outcome<Exit> run(const Leave& command, Context context) {
   const auto text = escaped(report.text);
   auto& output = context.output;
   if (output.is_json()) output.line(report.line);
+  const auto status = call<api::Status>(context.access, {"STARLING", "STATUS"});
+  const auto satellite = status ? status->satellite : std::nullopt;
+  if (report.state == api::LeaveState::awaiting_removal && satellite) {
+    return failure(text,
+                   "starling cluster leave --yes to keep waiting; or run this on a member: "
+                   "starling satellites remove " +
+                       escaped(satellite->name));
+  }
   if (report.state == api::LeaveState::awaiting_removal) {
     return failure(text,
                    "starling cluster leave --yes to keep waiting; or stop this node and run this "
@@ -85,9 +94,9 @@ Outcome<Exit> run(const Leave& command, Context context) {
   }
   if (!output.is_json()) output.line(text);
   if (report.state == api::LeaveState::removed) {
-    output.next(
-        "stop starlingd. You can delete its data directory, but keep the one on the host that took "
-        "over, which may hold the only copy");
+    output.next(satellite ? "stop starlingd, and delete its data directory"
+                          : "stop starlingd. You can delete its data directory, but keep the one "
+                            "on the host that took over, which may hold the only copy");
     return Exit::yes;
   }
   if (report.accepts_writes) output.note("the node is accepting writes");
@@ -180,6 +189,8 @@ Command declare_leave() {
 The node stops accepting writes, waits until a remaining member has all its data, and then
 leaves. Ctrl-C does not cancel the attempt. After exit code 0, you can stop the node and delete
 its data directory. Exit code 1 means that it did not leave and accepts writes again.
+
+A satellite uploads its backlog first. From then on, only its local databases accept writes.
 
 To remove a host that is no longer running, use starling cluster forget on another member.
 )"};

@@ -6,8 +6,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <thread>
 
+#include "text/units.h"
 #include "text/words.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
@@ -23,6 +25,9 @@ using SatelliteWords = std::vector<std::string>;
 struct SetScope {
   std::string name;
   SatelliteWords read{};
+  SatelliteWords send{};
+  std::string keep{};  // These two are as typed.
+  std::string rate{};
   SatelliteWords local_databases{};
   SatelliteWords upstreams{};
   std::optional<std::string> forget_after{};  // As typed.
@@ -51,6 +56,8 @@ struct AwaitSatellites {
 };
 
 constexpr Milliseconds satellite_poll{200};
+constexpr auto usual_keep = "7d";
+constexpr auto usual_rate = "256MiB";
 
 SatelliteWords satellites_request(SatelliteWords words) {
   words.insert(words.begin(), {"STARLING", "SATELLITES"});
@@ -83,6 +90,12 @@ SatelliteWords prefixes_of(const api::ListedScope& scope) {
   return prefixes;
 }
 
+std::string quoted_list(const std::vector<api::ScopePrefix>& prefixes) {
+  SatelliteWords quoted;
+  for (const auto& one : prefixes) quoted.push_back(quoted_prefix(one.prefix.value_or("")));
+  return quoted.empty() ? "-" : text::join(quoted, " ");
+}
+
 // The prefixes of `before` under which satellites would delete keys, quoted; empty: none.
 std::string lost_prefixes(const api::ListedScope& before, unsigned database,
                           const SatelliteWords& after) {
@@ -108,27 +121,36 @@ Outcome<Exit> list_scopes(Context context) {
   const auto list =
       STARLING_TRY(call<api::ScopeList>(context.access, satellites_request({"SCOPES"})));
   if (context.output.printed_json(list.line)) return Exit::yes;
+  SatelliteWords headings{"SCOPE",     "SATELLITES", "DB",          "READ",
+                          "LOCAL DBS", "UPSTREAMS",  "FORGET AFTER"};
+  const auto has_uploads = [](const api::ListedScope& scope) { return !scope.send.empty(); };
+  const bool shows_uploads =
+      context.output.is_plain() || std::ranges::any_of(list.scopes, has_uploads);
+  if (shows_uploads) headings.insert(headings.end(), {"SEND", "KEEP", "RATE"});
   std::vector<SatelliteWords> rows;
   for (const auto& scope : list.scopes) {
-    SatelliteWords read;
     SatelliteWords local;
-    for (const auto& prefix : prefixes_of(scope)) read.push_back(quoted_prefix(prefix));
     for (const auto database : scope.local_dbs) local.push_back(std::to_string(database));
     rows.push_back({escaped(scope.name), std::to_string(scope.satellites), std::to_string(scope.db),
-                    text::join(read, " "), local.empty() ? "-" : text::join(local, " "),
+                    quoted_list(scope.read), local.empty() ? "-" : text::join(local, " "),
                     escaped(text::join(scope.upstreams, " ")),
-                    scope.forget_after_ms ? age_text(Milliseconds{*scope.forget_after_ms}) : "-"});
+                    scope.forget_after_ms ? age_text(Milliseconds{*scope.forget_after_ms}) : "-",
+                    quoted_list(scope.send),
+                    scope.send.empty() ? "-" : age_text(Milliseconds{scope.keep_ms}),
+                    has_uploads(scope) ? size_text(scope.bytes_per_day) + "/day" : "-"});
+    rows.back().resize(headings.size());
   }
   if (rows.empty()) {
     context.output.note("this cluster has no scopes; see starling satellites --help");
   } else {
-    context.output.table(
-        {"SCOPE", "SATELLITES", "DB", "READ", "LOCAL DBS", "UPSTREAMS", "FORGET AFTER"}, rows);
+    context.output.table(headings, rows);
   }
   return Exit::yes;
 }
 
 Outcome<Exit> set_scope(const SetScope& command, Context context) {
+  if (command.read.empty() && command.send.empty())
+    return failure("a scope needs --read or --send", "starling satellites scopes set --help");
   const unsigned database = context.access.database.value_or(0);
   auto words = satellites_request({"SETSCOPE", command.name, "DB", std::to_string(database)});
   auto typed = "starling satellites scopes set " + shell_word(command.name);
@@ -139,6 +161,7 @@ Outcome<Exit> set_scope(const SetScope& command, Context context) {
     }
   };
   add("--read", "READ", command.read);
+  add("--send", "SEND", command.send);
   add("--local-db", "LOCALDB", command.local_databases);
   add("--upstream", "UPSTREAM", command.upstreams);
   if (database != 0) typed += " --db " + std::to_string(database);
@@ -148,6 +171,13 @@ Outcome<Exit> set_scope(const SetScope& command, Context context) {
     words.insert(words.end(), {"FORGETAFTER", *seconds});
     typed += " --forget-after " + *command.forget_after;
   }
+  const auto keep = as_seconds(command.keep);
+  if (!keep) return failure("--keep: expected a time such as 12h or 7d, up to 3650d");
+  const auto rate = text::parse_size(command.rate);
+  if (!rate) return failure("--rate: expected the size that is allowed each day, such as 1GiB");
+  words.insert(words.end(), {"KEEP", *keep, "RATE", std::to_string(*rate)});
+  if (command.keep != usual_keep) typed += " --keep " + command.keep;
+  if (command.rate != usual_rate) typed += " --rate " + command.rate;
 
   const auto list =
       STARLING_TRY(call<api::ScopeList>(context.access, satellites_request({"SCOPES"})));
@@ -232,6 +262,14 @@ std::string contact_text(const api::ListedSatellite& satellite, const Output& ou
   return satellite.member ? "connected" : "unknown";
 }
 
+SatelliteWords upload_columns(const api::ListedSatellite& satellite, const Output& output) {
+  const auto& ms = satellite.last_upload_ms;
+  if (!ms) return {satellite.uploads && !output.is_plain() ? "never" : "-", "-"};
+  const auto backlog = satellite.backlog_entries.value_or(0);
+  if (output.is_plain()) return {std::to_string(*ms), std::to_string(backlog)};
+  return {age_text(Milliseconds{*ms}) + " ago", grouped(backlog)};
+}
+
 Outcome<Exit> list_satellites(const std::string& scope, Context context) {
   auto& output = context.output;
   auto words = satellites_request({"LIST"});
@@ -240,24 +278,50 @@ Outcome<Exit> list_satellites(const std::string& scope, Context context) {
   if (output.printed_json(list.line)) return Exit::yes;
   std::vector<SatelliteWords> rows;
   SatelliteWords contested;
+  SatelliteWords headings{"NAME",    "SCOPE",        "STATE",     "UPSTREAM",
+                          "RELEASE", "LAST CONTACT", "INVITATION"};
+  const bool shows_uploads =
+      output.is_plain() || std::ranges::any_of(list.satellites, &api::ListedSatellite::uploads);
+  if (shows_uploads) headings.insert(headings.end(), {"LAST UPLOAD", "BACKLOG"});
   for (const auto& one : list.satellites) {
     rows.push_back({escaped(one.name), escaped(one.scope), presence_text(one, output),
                     escaped(one.member.value_or("-")), escaped(one.release.value_or("-")),
                     contact_text(one, output), escaped(one.invitation)});
+    if (shows_uploads)
+      std::ranges::move(upload_columns(one, output), std::back_inserter(rows.back()));
     if (one.contested) contested.push_back(one.name);
   }
   if (rows.empty()) {
     output.note("there are no satellites; see starling satellites --help");
   } else {
-    output.table({"NAME", "SCOPE", "STATE", "UPSTREAM", "RELEASE", "LAST CONTACT", "INVITATION"},
-                 rows);
+    output.table(headings, rows);
   }
   if (!contested.empty())
     output.note("claimed by two hosts: " + some_names(contested) + "; see starling doctor");
   return Exit::yes;
 }
 
+// What the members know about the writes that only this satellite may have. Empty if it has none.
+std::string backlog_warning(const api::ListedSatellite& satellite) {
+  if (!satellite.uploads || satellite.state == api::Presence::removed) return "";
+  const auto name = escaped(satellite.name);
+  const auto known =
+      !satellite.last_upload_ms
+          ? name + " has never uploaded."
+          : fmt::format("{} last uploaded {} ago, and then had a backlog of {}.", name,
+                        age_text(Milliseconds{*satellite.last_upload_ms}),
+                        plural(satellite.backlog_entries.value_or(0), "entry", "entries"));
+  return known +
+         " Whatever it has not uploaded stays on its disk; starling cluster leave on that host "
+         "would upload it first.";
+}
+
 Outcome<Exit> remove_satellite(const ChangeSatellite& command, Context context) {
+  const auto all =
+      STARLING_TRY(call<api::SatelliteList>(context.access, satellites_request({"LIST"})));
+  const auto removed = std::ranges::find(all.satellites, command.name, &api::ListedSatellite::name);
+  const auto warning = removed == all.satellites.end() ? "" : backlog_warning(*removed);
+  if (!warning.empty()) context.output.note(warning);
   auto words = satellites_request({"REMOVE", command.name});
   if (command.expels) words.emplace_back("EXPEL");
   STARLING_TRY(confirm_for_satellites(
@@ -339,21 +403,29 @@ Command declare_scopes() {
 
   Command set{"set", "Create a scope, or replace all of it", R"(
   starling satellites scopes set shops --read price: --read 'to:{name}:' --local-db 1
+  starling satellites scopes set meters --send readings --send alarms --keep 3d
   starling satellites scopes set tills --read price: --db 2 --upstream a.example.org:7381
 
 {name} stands for each satellite's name, and needs a separator such as ":" on each side. The
 prefixes are in the database of --db (default 0), which cannot have a maximum TTL.
 
 Satellites download a prefix that you add, and delete their keys under one that you leave out.
-Those that are offline do so when they return. A local database cannot be taken away.
+Those that are offline do so when they return. Local databases and streams cannot be taken away.
+
+With --send, a satellite's applications add entries with XADD, also offline. They arrive in the
+members' stream of that name, with the additional fields _satellite and _id.
 
 --forget-after is for hosts without a disk, which enrol again after each boot. A satellite is
 forgotten between TIME and twice TIME after its last link, and its name becomes free.
 )"};
   auto& options = set.runs<SetScope>(set_scope);
   set.add("NAME", options.name, "The scope's name: a-z, 0-9 and -");
-  set.add("--read PREFIX", options.read, "Satellites mirror the keys with this prefix")
-      .is_required = true;
+  set.add("--read PREFIX", options.read, "Satellites mirror the keys with this prefix");
+  set.add("--send STREAM", options.send, "Satellites add entries to this stream");
+  set.add("--keep TIME", options.keep, "How long a satellite keeps an entry after delivering it")
+      .default_value = usual_keep;
+  set.add("--rate SIZE", options.rate, "How much each satellite may upload a day; more is delayed")
+      .default_value = usual_rate;
   set.add("--local-db N", options.local_databases,
           "A database that each satellite may write to, and that never leaves it");
   set.add("--upstream ADDRESS", options.upstreams,
@@ -407,7 +479,7 @@ Command declare_satellite_list() {
     removed   It is refused by all members. It stays listed for 30 days.
 
 The state of a satellite that uses another member is that member's last report. It is usually
-less than a minute old.
+less than a minute old. BACKLOG is what a satellite had left to send after its last upload.
 )"};
   auto& options = command.runs<std::string>(list_satellites);
   command.add("[SCOPE]", options, "List only the satellites of this scope");
@@ -437,7 +509,7 @@ Command declare_satellite_move() {
   starling satellites move s17 outlets
 
 The satellite downloads the keys that it gains, and deletes those that it loses. The new scope
-must have all local databases of the old one.
+must have all local databases and streams of the old one.
 )"};
   auto& options = command.runs<ChangeSatellite>(move_satellite);
   command.add("NAME", options.name, "The satellite");
@@ -454,6 +526,8 @@ Command declare_satellite_remove() {
 The host keeps the data that it has. Each member refuses it as soon as it hears of the removal,
 so a member that is cut off serves it until then. The invitations for this name are revoked, and
 only a new one with --name can use the name again.
+
+To retire a satellite that uploads, run starling cluster leave on it instead.
 )"};
   auto& options = command.runs<ChangeSatellite>(remove_satellite);
   command.add("NAME", options.name, "The satellite");
@@ -472,8 +546,8 @@ Command declare_satellites() {
   starling satellites list
   starling satellites wait shops
 
-A satellite is not a member. It mirrors only the prefixes of its scope, cannot change them, and
-works offline. No member waits for it. Run these commands on any member.
+A satellite is not a member. It mirrors only the prefixes of its scope, uploads only what its
+scope allows, and works offline. No member waits for it. Run these commands on any member.
 )"};
   command.subcommands = {declare_satellite_list(),   declare_scopes(),
                          declare_satellite_invite(), declare_satellite_wait(),

@@ -242,14 +242,17 @@ std::vector<std::vector<std::string>> satellite_rows(const api::Status& status,
   const auto sync = satellite.is_in_sync() ? output.painted(Paint::good, "in sync")
                                            : output.painted(Paint::bad, "not in sync") + ": " +
                                                  escaped(satellite.why_not_in_sync);
-  return {{"node", node_text(status)},
-          {"satellite", satellite.name.empty() ? "not enrolled yet" : escaped(satellite.name)},
-          {"scope", scope_text(satellite)},
-          {"upstream", upstream_text(satellite)},
-          {"sync", sync},
-          {"data", data_age_text(satellite)},
-          {"keys", grouped(status.keys)},
-          {"disk", disk_text(status)}};
+  std::vector<std::vector<std::string>> rows{
+      {"node", node_text(status)},
+      {"satellite", satellite.name.empty() ? "not enrolled yet" : escaped(satellite.name)},
+      {"scope", scope_text(satellite)},
+      {"upstream", upstream_text(satellite)},
+      {"sync", sync},
+      {"data", data_age_text(satellite)},
+      {"keys", grouped(status.keys)},
+      {"disk", disk_text(status)}};
+  if (satellite.uploads) rows.push_back({"uploads", backlog_text(*satellite.uploads)});
+  return rows;
 }
 
 Outcome<Exit> run(const Status& command, Context context) {
@@ -348,7 +351,7 @@ The first line is a verdict:
   PROBLEM     Something has failed, on this node or on another member.
   NOT READY   The node is not ready for clients, for example during its first sync.
 
-A satellite shows its scope, its upstream and the age of its data instead of the members.
+A satellite shows its scope, its upstream, the age of its data and its backlog instead of the members.
 
 Exits with 0 whenever the node responds. In scripts, use starling health or starling check.
 )"};

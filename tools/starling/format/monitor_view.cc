@@ -157,6 +157,7 @@ ftxui::Element satellite_and_store(const View& view) {
                        row("Upstream", upstream_text(satellite)),
                        row("Data", data_age_text(satellite)),
                        row("Records received", grouped(satellite.records_stored))};
+  if (satellite.uploads) rows.push_back(row("Uploads", backlog_text(*satellite.uploads)));
   if (!view.peer_traffic.empty()) rows.push_back(row("Traffic in / out", view.peer_traffic));
   rows.push_back(heading("Store"));
   rows.push_back(row("Keys / tombstones", slashed(count(metrics.keys), count(metrics.tombstones))));

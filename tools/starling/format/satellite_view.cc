@@ -18,6 +18,8 @@ std::string scope_text(const api::SatelliteStatus& satellite) {
   }
   auto shown = fmt::format("{}: reads {}", escaped(*satellite.scope),
                            prefixes.empty() ? "nothing" : text::join(prefixes));
+  if (!satellite.send.empty())
+    shown += "; sends '" + escaped(text::join(satellite.send, "', '")) + "'";
   if (satellite.database != 0) shown += fmt::format(" in database {}", satellite.database);
   std::vector<std::string> locals;
   for (const auto database : satellite.local_databases) locals.push_back(std::to_string(database));
@@ -37,10 +39,24 @@ std::string data_age_text(const api::SatelliteStatus& satellite) {
   return "last in sync " + age_text(Milliseconds{*satellite.data_age_ms}) + " ago";
 }
 
+std::string backlog_text(const api::Uploads& uploads) {
+  auto shown = !uploads.age_ms ? "nothing waiting"
+                               : fmt::format("{} waiting, the oldest for {}",
+                                             plural(uploads.entries, "entry", "entries"),
+                                             age_text(Milliseconds{*uploads.age_ms}));
+  if (uploads.last_upload_ms)
+    shown += "; last upload " + age_text(Milliseconds{*uploads.last_upload_ms}) + " ago";
+  if (!uploads.problem.empty()) shown += "; " + escaped(uploads.problem);
+  if (uploads.problem_key) shown += ": '" + escaped(*uploads.problem_key) + "'";
+  return shown;
+}
+
 bool holds_keys_under(const api::SatelliteStatus& satellite, std::uint64_t database,
                       std::string_view prefix) {
   if (std::ranges::contains(satellite.local_databases, database)) return true;
   if (database != satellite.database) return false;
+  const auto has_prefix = [&](const std::string& stream) { return stream.starts_with(prefix); };
+  if (std::ranges::any_of(satellite.send, has_prefix)) return true;
   return std::ranges::any_of(satellite.read, [&](const std::string& read) {
     return read.starts_with(prefix) || prefix.starts_with(read);
   });

@@ -15,6 +15,8 @@ std::string scope_text(const api::SatelliteStatus& satellite);
 std::string upstream_text(const api::SatelliteStatus& satellite);
 // "last in sync 4 min 2 s ago"
 std::string data_age_text(const api::SatelliteStatus& satellite);
+// "3 entries waiting, the oldest for 2 min; last upload 2 min ago"
+std::string backlog_text(const api::Uploads& uploads);
 
 // Whether the scope has any key with this prefix.
 bool holds_keys_under(const api::SatelliteStatus& satellite, std::uint64_t database,

@@ -1,0 +1,170 @@
+"""Follows deploy/manual/operations/uploads.md with an office and its shops. The commands and the consumer are read from the page."""
+import contextlib
+import json
+import pathlib
+import shutil
+import subprocess
+import sys
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
+from checks import Checks, contains, equal, output  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from procedures import code_of, follow  # noqa: E402
+from resp import ReplyError  # noqa: E402
+
+PAGE = "uploads.md"
+MIB = 1 << 20
+checks = Checks()
+
+
+def order(shop, item="4711"):
+    return shop.redis("XADD", "orders", "*", "item", item, "count", 1).decode()
+
+
+def entries(node, stream="orders"):
+    return [{name.decode(): value.decode() for name, value in zip(fields[::2], fields[1::2])}
+            for _, fields in node.redis("XRANGE", stream, "-", "+")]
+
+
+def ids_from(name):
+    return [entry["_id"] for entry in entries(office) if entry["_satellite"] == name]
+
+
+def refusal(node, *words):
+    try:
+        return f"accepted: {node.redis(*words)}"
+    except ReplyError as error:
+        return str(error)
+
+
+def listed(name):
+    return next(one for one in json.loads(output(office, 0, "satellites", "list", "--json"))["satellites"] if one["name"] == name)
+
+
+@contextlib.contextmanager
+def office_down():
+    office.stop()
+    yield
+    office.start().wait_healthy()
+
+
+@contextlib.contextmanager
+def consumer():
+    code = code_of(PAGE, "Consume the entries", "python", {"redis.Redis(": f"redis.Redis(unix_socket_path='{office.socket_path}', "})
+    with subprocess.Popen([sys.executable, "-c", code]) as process:
+        try:
+            yield
+        finally:
+            process.kill()
+
+
+def sending():
+    with checks.case("an entry arrives at the office with its sender and its id"):
+        follow({"office": office, "shop": shop}, PAGE, "Send entries to a stream")
+        first = shop.redis("XRANGE", "orders", "-", "+")[0][0].decode()
+        equal(entries(office), [{"item": "4711", "count": "2", "_satellite": "s17", "_id": first}])
+
+    with checks.case("what could never be uploaded is refused, and nothing but XADD changes an outbox"):
+        contains(refusal(shop, "XADD", "orders", "*", "_satellite", "s18"), "adds the fields")
+        contains(refusal(shop, "XADD", "orders", "9-9", "item", 1), "use *")
+        contains(refusal(shop, "XADD", "orders", "*", "item", "v" * MIB), "too large")
+        for words in (("DEL", "orders"), ("XTRIM", "orders", "MAXLEN", 0), ("EXPIRE", "orders", 1), ("SET", "alarms", 1),
+                      ("XGROUP", "CREATE", "orders", "g", 0), ("EVAL", "return redis.call('del', 'orders')", 0)):
+            contains(refusal(shop, *words), "NOPERM", "only XADD")
+        contains(refusal(shop, "XADD", "other", "*", "item", 1), "NOPERM")
+        shop.redis("XADD", "orders", "MAXLEN", 0, "*", "item", "4711", "count", 1)
+        equal(shop.redis("XLEN", "orders"), 2)
+
+    with checks.case("WAIT returns once the office has the largest entry"):
+        with shop.connect(60) as till:
+            till.command("XADD", "alarms", "*", "photo", "v" * (MIB - 5))
+            equal(till.command("WAIT", 1, 0), 1)
+        equal(len(entries(office, "alarms")[0]["photo"]), MIB - 5)
+
+    with checks.case("a backlog is visible, survives a crash, and arrives once and in order"):
+        before = ids_from("s17")
+        with office_down():
+            added = [order(shop) for _ in range(601)]
+            equal(shop.redis("WAIT", 1, 50), 0)
+            contains(output(shop, 0, "status"), "601 entries waiting")
+            equal(shop.metrics()["starling_upload_backlog_entries"], 601)
+            shop.kill()
+            shop.start().wait_ready()
+        follow({"office": office, "shop": shop}, PAGE, "Watch the backlog")
+        equal(ids_from("s17"), before + added)
+        equal((listed("s17")["backlog_entries"], shop.metrics()["starling_upload_backlog_entries"]), (0, 0))
+
+    with checks.case("doctor names a stream that the office cannot write, others continue, and the advice works"):
+        office.redis("SET", "alarms", "a string")
+        shop.redis("XADD", "alarms", "*", "kind", "fire")
+        last = order(shop)
+        wait_until(lambda: last in ids_from("s17") and shop.cli("doctor").returncode == 1, 60, "the order and the failure")
+        contains(output(shop, 1, "doctor"), "rename or delete it on a member")
+        contains(output(shop, 0, "status"), "another type there: 'alarms'")
+        office.redis("DEL", "alarms")
+        output(shop, 0, "check")
+        equal(office.redis("XLEN", "alarms"), 1)
+
+    with checks.case("the consumer books each order once, confirms it to its shop, and empties the stream"):
+        orders = entries(office)
+        office.redis("XADD", "orders", "*", *(word for field in orders[0].items() for word in field))
+        shop.redis("XADD", "orders", "*", "item", "without a count")
+        with consumer():
+            confirmation = f"to:s17:order:{order(shop)}"
+            wait_until(lambda: shop.redis("GET", confirmation) == b"booked", 60, "the confirmation")
+        equal((int(office.redis("HGET", "sold", "4711")), office.redis("XLEN", "orders")),
+              (sum(int(one["count"]) for one in orders) + 1, 0))
+
+
+def accidents():
+    with checks.case("an image that boots twice sends the entries of both boots"):
+        shop.stop()
+        shutil.copytree(shop.data_dir, shop.folder / "image")
+        for _ in range(2):
+            shop.stop()
+            subprocess.run(f"find {shop.data_dir} -mindepth 1 -delete && cp -a {shop.folder}/image/. {shop.data_dir}", shell=True, check=True)
+            added = order(shop.start().wait_ready())
+            output(shop, 0, "check")
+            equal(ids_from("s17")[-1], added)
+
+    with checks.case("after a restore, the office gets what the backup lacks, also from a newer satellite"):
+        office.cli("backup", "create", office.folder / "backup", check=True)
+        output(newer.start().wait_ready(), 0, "join", office.satellite_invitation("shops", "--name", "s18"))
+        in_backup = ids_from("s17")
+        delivered = {host: order(host) for host in (shop, newer)}
+        for host in delivered:
+            output(host, 0, "check")
+        office.stop()
+        waiting = order(newer)
+        shutil.rmtree(office.data_dir)
+        restored = office.run(cluster.binary("starlingd"), "restore", office.folder / "backup", "--config", office.config_path)
+        contains(restored.stderr, "removed after this backup is admitted again")
+        contains(output(newer, 2, "join", office.start().wait_ready().satellite_invitation("shops")), "--keep-data")
+        follow({"office": office, "shop": newer}, PAGE, "Restore the office")
+        equal(ids_from("s18"), [delivered[newer], waiting])
+        output(shop, 0, "check", "--within", "2m")
+        equal(ids_from("s17"), [*in_backup, delivered[shop]])
+
+    with checks.case("remove shows the last known backlog and asks, and a new host takes over the name"):
+        shop.stop()
+        contains(output(office, 2, "satellites", "remove", "s17"), "last uploaded", "backlog of 0 entries", "--yes")
+        follow({"office": office, "new-shop": spare}, PAGE, "Replace a shop's host")
+        added = order(spare)
+        output(spare, 0, "check")
+        equal(ids_from("s17")[-1], added)
+
+    with checks.case("a satellite leaves only after it has uploaded its backlog"):
+        with office_down():
+            last = order(spare)
+            contains(output(spare, 1, "cluster", "leave", "--yes", "--timeout", "1s"), "has not left", "1 entry")
+        follow({"shop": spare}, PAGE, "Retire a shop")
+        equal((ids_from("s17")[-1], listed("s17")["state"]), (last, "removed"))
+        contains(refusal(spare, "XADD", "orders", "*", "item", 1), "has left")
+
+
+with Cluster(count=1) as cluster:
+    office, shop, newer, spare = cluster.nodes[0], cluster.add("shop"), cluster.add("newer"), cluster.add("spare")
+    checks.nodes = [office, shop]
+    sending()
+    accidents()
+checks.end()
