@@ -9,7 +9,7 @@
 #   satellite   Request
 #   member      Reply, and so on
 #
-# Downloads and uploads each have a *lane*. A second open request in one lane ends the link.
+# Downloads, uploads and checks of rows each have a *lane*. A second open request in one lane ends the link.
 #
 # A message is sent as frames of at most 16 KiB: any number of the kind "part", then one of the kind
 # "end". Short messages are packed, and requests and replies may be compressed, as between members.
@@ -76,6 +76,8 @@ struct Scope {
   keepMs @6 :UInt64;
   # How long it keeps an entry after its delivery.
   bytesPerDay @7 :UInt64;
+  writePrefixes @8 :List(Item);
+  # Of the users' keys that it owns. They count as prefixes, too, and have at most 256 bytes.
 }
 
 struct Rule {
@@ -127,6 +129,8 @@ struct Request {
     resume @5 :Resume;
     upload @6 :Upload;
     leave @7 :Leave;
+    # A third lane.
+    checkRows @8 :CheckRows;
   }
 }
 
@@ -171,11 +175,55 @@ struct StreamEntries {
   entries @2 :List(UploadedEntry);
 }
 
+enum RowType {
+  none @0;
+  string @1;
+  hash @2;
+  set @3;
+  zset @4;
+}
+
+struct ElementRow {
+  name @0 :Data;
+  value @1 :Data;
+  # Of a field. In a sorted set, the score as a little-endian double.
+}
+
+struct KeyRows {
+  # What a client reads of one key. See src/satellite/rows.h.
+  key @0 :Data;
+  type @1 :RowType;
+  expiryMs @2 :UInt64;
+  value @3 :Data;
+  # Of a string.
+  size @4 :UInt64;
+  # All elements of the key, of which the next two have only some.
+  elements @5 :List(ElementRow);
+  removed @6 :List(Item);
+  # The sub-keys of absent elements.
+}
+
 struct Upload {
-  # At most 256 entries in all. Answered by Uploaded, which the scope's rate can delay.
+  # At most 256 entries and 256 rows. Answered by Uploaded, which the scope's rate can delay.
   streams @0 :List(StreamEntries);
   entriesLeft @1 :UInt64;
+  keysLeft @2 :UInt64;
   # The satellite's backlog after this upload.
+  keys @3 :List(KeyRows);
+  number @4 :UInt64;
+  # The keys are refused unless this is higher than in all earlier uploads.
+}
+
+struct CheckRows {
+  # Compares or downloads a page of a write prefix. Answered by Checked.
+  range @0 :Common.Range;
+  # Of row names.
+  digests @1 :List(UInt64);
+  # The sums of the hashes of the satellite's rows, in up to 64 buckets. Empty for a download.
+  completeUpTo @2 :UInt64;
+  # The upstream must have all members' writes up to this hlc.
+  nowMs @3 :UInt64;
+  # The satellite's time. The upstream leaves out the keys that expire by then.
 }
 
 struct Leave {
@@ -198,6 +246,7 @@ struct Reply {
     declined @6 :Declined;
     resumed @7 :Resumed;
     uploaded @8 :Uploaded;
+    checked @9 :Checked;
   }
 }
 
@@ -244,6 +293,8 @@ struct Changed {
   # Bit n: the log cannot tell what has changed under the nth prefix of the scope.
   hasMore @4 :Bool;
   # Changes after `position` have been logged.
+  overwritten @5 :UInt16;
+  # Bit n: something other than an upload may have changed the nth write prefix of the scope.
 }
 
 struct StreamPosition {
@@ -259,6 +310,8 @@ struct Resumed {
   inDoubt @1 :Bool;
   onlyUpTo @2 :UInt64;
   # If in doubt, this member has only the entries that another one had confirmed by this hlc.
+  number @3 :UInt64;
+  # The highest of all uploads. Zero only if no host has had this name before.
 }
 
 enum UploadProblem {
@@ -270,11 +323,40 @@ enum UploadProblem {
   diskFull @4;
 }
 
+struct KeyOutcome {
+  index @0 :UInt16;
+  # Into the keys of the Upload.
+  refused @1 :Bool;
+  size @2 :UInt64;
+  # Otherwise, the upstream has this other number of elements.
+}
+
 struct Uploaded {
   # Whatever it does not name as refused is durable.
   refusedStreams @0 :UInt16;
   # Bit n: the nth of the scope's streams.
   problem @1 :UploadProblem;
+  keys @2 :List(KeyOutcome);
+  oldCopy @3 :Bool;
+  # All keys were refused because of the number. So they are with `busy` and `diskFull`.
+}
+
+struct RowHash {
+  name @0 :Data;
+  hash @1 :UInt64;
+}
+
+struct Checked {
+  end @0 :Data;
+  # It covers the range up to here. Empty: the satellite must ask again later.
+  differing @1 :UInt64;
+  # Bit n: the nth digest differs.
+  hashes @2 :List(RowHash);
+  # The upstream's rows in those buckets.
+  keys @3 :List(KeyRows);
+  # Of a download.
+  lagging @4 :Text;
+  # A member whose writes the upstream is waiting for.
 }
 
 enum Reason {

@@ -22,13 +22,14 @@ struct ListedScope {
   unsigned db = 0;
   std::vector<ScopePrefix> read{};
   std::vector<ScopePrefix> send{};
+  std::vector<ScopePrefix> write{};
   std::uint64_t keep_ms = 0;
   std::uint64_t bytes_per_day = 0;
   std::vector<unsigned> local_dbs{};
   std::vector<std::string> upstreams{};
   std::optional<std::uint64_t> forget_after_ms{};
   std::uint64_t satellites = 0;  // Without those that were removed.
-  STARLING_FIELDS(name, db, read, send, keep_ms, bytes_per_day, local_dbs, upstreams,
+  STARLING_FIELDS(name, db, read, send, write, keep_ms, bytes_per_day, local_dbs, upstreams,
                   forget_after_ms, satellites)
 };
 
@@ -72,8 +73,9 @@ struct ListedSatellite {
   // How long ago, and what it then had left to send. Empty if it has never uploaded.
   std::optional<std::uint64_t> last_upload_ms{};
   std::optional<std::uint64_t> backlog_entries{};
+  std::optional<std::uint64_t> backlog_keys{};
   STARLING_FIELDS(name, scope, state, member, release, last_contact_ms, invitation, contested,
-                  uploads, last_upload_ms, backlog_entries)
+                  uploads, last_upload_ms, backlog_entries, backlog_keys)
 };
 
 struct SatelliteList {

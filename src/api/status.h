@@ -79,6 +79,8 @@ struct StreamBacklog {
 // What a satellite has yet to upload.
 struct Uploads {
   std::uint64_t entries = 0;
+  std::uint64_t keys = 0;  // Under write prefixes.
+  bool comparing = false;  // Further keys may differ; a comparison has yet to show that.
   std::optional<std::int64_t> age_ms{};  // Of the oldest write that waits. Null: none does.
   std::vector<StreamBacklog> streams{};
   // The present upstream has said what it holds. Otherwise the figures are from the last contact.
@@ -86,10 +88,12 @@ struct Uploads {
   std::string problem{};  // A clause for people; empty: there is none.
   std::optional<std::string> problem_key{};
   bool needs_operator = false;  // Waiting will not solve the problem.
-  std::optional<std::int64_t>
-      last_upload_ms{};  // How long ago. Null: there was none since the start.
-  STARLING_FIELDS(entries, age_ms, streams, confirmed, problem, problem_key, needs_operator,
-                  last_upload_ms)
+  // A member whose writes the download of a write prefix is waiting for.
+  std::optional<std::string> lagging_member{};
+  // How long ago. Null: there was none since the start.
+  std::optional<std::int64_t> last_upload_ms{};
+  STARLING_FIELDS(entries, keys, comparing, age_ms, streams, confirmed, problem, problem_key,
+                  needs_operator, lagging_member, last_upload_ms)
 };
 
 // What a satellite reports about itself.
@@ -103,6 +107,7 @@ struct SatelliteStatus {
   std::uint64_t database = 0;          // Of the prefixes.
   std::vector<std::string> read{};
   std::vector<std::string> send{};
+  std::vector<std::string> write{};
   std::vector<std::string> loading{};  // The prefixes whose first download has not ended.
   std::vector<std::uint64_t> local_databases{};
   std::optional<std::string> upstream{};  // The name of the linked member.
@@ -112,13 +117,13 @@ struct SatelliteStatus {
   std::uint64_t records_stored = 0;  // Since the start.
   std::optional<Uploads> uploads{};  // Null if it has nothing that is uploaded.
   STARLING_FIELDS(state, why_not_in_sync, needs_operator, refusal, name, scope, database, read,
-                  send, loading, local_databases, upstream, upstream_address, data_age_ms,
+                  send, write, loading, local_databases, upstream, upstream_address, data_age_ms,
                   records_stored, uploads)
 
   bool is_in_sync() const { return state == MirrorState::in_sync; }
   // For readers who may not see the names of keys.
   void hide_prefixes() {
-    read = send = loading = {};
+    read = send = write = loading = {};
     if (!uploads) return;
     uploads->streams = {};
     uploads->problem_key = {};

@@ -112,6 +112,13 @@ struct Assembly::Impl final : resp::World {
   std::optional<std::string> scope_in(core::Space database) const override {
     return office ? office->scope_in(database) : std::nullopt;
   }
+  bool has_write_prefixes() const override {
+    return office && office->directory().has_write_prefixes();
+  }
+  std::optional<std::string> writer_of(core::Space database,
+                                       std::optional<core::BytesView> key) const override {
+    return office->directory().writer_of(database, key);
+  }
   bool has_caught_up() const override {
     return node->has_caught_up() && !secure_peers->credentials().restored_from;
   }

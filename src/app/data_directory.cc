@@ -92,6 +92,7 @@ core::Result<void> DataDirectory::note_salvage(const store::Salvage& salvage) {
             "this node's own metadata was damaged, so it will rejoin its cluster under a new id"});
   }
   STARLING_TRY(note_loss(*store_));
+  STARLING_TRY(stop_uploading_rows(*store_));
   return store::unmark_damaged(settings_.data_dir);
 }
 

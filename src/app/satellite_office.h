@@ -50,6 +50,7 @@ class SatelliteOffice final : public transport::SatelliteRegistry {
   std::optional<reports::SatelliteMetrics> metrics() const;
   // The name of a scope whose prefixes are in this database.
   std::optional<std::string> scope_in(core::Space database) const;
+  const policy::SatelliteDirectory& directory() const { return directory_; }
 
   std::optional<core::Bytes> answer_key_of(core::BytesView invitation) const override;
   void enrol(transport::SatelliteApplicant applicant,

@@ -151,10 +151,14 @@ enum class Guard : std::uint8_t {
   shares_replaced,      // The shares of an upstream that is complete are not joined.
 
   // ---- uploads of satellites
-  upload_synced,     // A satellite uploads only what is durable.
-  old_upload_first,  // A new link waits for the calls of the old one.
-  receipt_waits,     // A receipt counts only on a member that holds its writer's earlier writes,
-  position_known,    // and only for a satellite that holds the entry at its position.
+  upload_synced,        // A satellite uploads only what is durable.
+  old_upload_first,     // A new link waits for the calls of the old one.
+  receipt_waits,        // A receipt counts only on a member that holds its writer's earlier writes,
+  position_known,       // and only for a satellite that holds the entry at its position.
+  download_complete,    // A new disk downloads its write prefixes from a complete member.
+  old_disk_stops,       // A disk with a lower number than the members' uploads no rows.
+  overwrites_compared,  // A write prefix is compared after a gap, or another host's write.
+  sizes_compared,       // So is a key that has another size at the upstream.
 
   // ---- within one node
   value_hash,  // A record whose value does not match its hash counts as missing.

@@ -78,8 +78,9 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                  local_calls_},
                 persisted},
       clock_guard_{shared_, joining_},
-      satellites_{shared_,      readiness_, clock_guard_,
-                  local_calls_, persisted,  prng.fork("satellites")},
+      satellites_(shared_, readiness_, clock_guard_, local_calls_,
+                  std::bind_front(&Node::await_completeness, this), persisted,
+                  prng.fork("satellites")),
       compares_{
           shared_, members_, neighbours_, surveys_, satellites_.mirror(), prng.fork("compares")},
       conflict_watch_{options.conflict_alarm} {
@@ -465,6 +466,8 @@ void Node::on(LocalAdmin&& event) {
     case LocalAdmin::Act::await_members:
       return readiness_.await_members();
     case LocalAdmin::Act::adopt: {
+      if (auto* const uploader = satellites_.uploader())
+        return shared_.answer(event.reply_to, Adopted{uploader->adopt()});
       if (event.is_restored) joining_.forget_all_others();
       const bool was_loading = readiness_.end_first_sync();
       Effect reply = Reply{event.reply_to.answer, Adopted{tracker_.adopt() || was_loading}};

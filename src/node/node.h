@@ -208,6 +208,9 @@ class Node {
     satellites_.on_message(event.link, std::move(event.message));
   }
 
+  // See RowChecker::AwaitCompleteness.
+  std::string await_completeness(core::Hlc up_to);
+
   // An error ends the link. A handler that accepts every message returns nothing.
   core::Result<void> on_body(core::NodeId peer, membership::Introduction&& theirs);
   void on_body(core::NodeId peer, gossip::FullHeartbeat&& full) {

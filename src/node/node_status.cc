@@ -48,6 +48,7 @@ const char* reason_of(Refusal refusal) {
     case Refusal::unconfirmed:
     case Refusal::overloaded:
     case Refusal::out_of_scope:
+    case Refusal::not_uploadable:
       break;  // These refuse single calls, not all writes.
   }
   return "overloaded";
@@ -60,11 +61,32 @@ bool awaits_first_download(const satellite::MirrorStatus& mirror) {
   return !mirror.loading.empty() && !mirror.has_loaded_any;
 }
 
+// Users need not know that write prefixes are downloaded in another way.
+void add_download(const satellite::UploadStatus& uploads, satellite::MirrorStatus& mirror) {
+  using enum satellite::MirrorStatus::State;
+  mirror.records_stored += uploads.rows_downloaded;
+  if (uploads.loading.empty()) return;
+  mirror.loading.insert(mirror.loading.end(), uploads.loading.begin(), uploads.loading.end());
+  mirror.has_loaded_any = !uploads.is_first_download;
+  if (mirror.state == in_sync) mirror.state = catching_up;
+}
+
 }
 
 core::WallTime Node::time(core::Now now) {
   shared_.set_now(now);
   return {clock_.hlc().signed_ms()};
+}
+
+std::string Node::await_completeness(core::Hlc up_to) {
+  tracker_.want_completeness();
+  on(AwaitEquality{});
+  for (const auto& [id, contact] : roster().contacts()) {
+    const auto frontier = storage_.stability.frontier_of(id);
+    if (id != shared_.options.id && frontier && core::end_of(*frontier) < up_to)
+      return contact.name;
+  }
+  return {};
 }
 
 bool Node::is_empty() const {
@@ -84,11 +106,14 @@ Status Node::status(core::Now now, Members members) {
   if (status.is_ready() && clock_guard_.may_be_off()) status.readiness = Readiness::clock_off;
   // Only the verdict ends a catch-up: until then the node may still go back, and then repair.
   if (status.is_catching_up() && clock_guard_.is_off()) status.readiness = Readiness::clock_off;
-  if (mirror() != nullptr) status.satellite = mirror()->status();
-  if (status.satellite && status.is_running() && awaits_first_download(*status.satellite))
-    status.readiness = Readiness::loading;
   const auto* const uploader = satellites_.uploader();
-  if (uploader != nullptr) status.uploads = uploader->status();
+  if (uploader != nullptr) {
+    status.satellite = mirror()->status();
+    status.uploads = uploader->status();
+    if (status.uploads) add_download(*status.uploads, *status.satellite);
+    if (status.is_running() && awaits_first_download(*status.satellite))
+      status.readiness = Readiness::loading;
+  }
   status.leave = uploader != nullptr ? uploader->leave_status() : handover_.status();
   status.forgotten_by = readiness_.forgotten_by();
   status.first_sync = readiness_.progress();

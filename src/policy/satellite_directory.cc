@@ -59,6 +59,13 @@ core::Result<void> check_own_keys(const ScopeDocument& before, const ScopeDocume
         "set the scope {1} with --send '{0}' --db {2}",
         stream, after.name, before.database);
   }
+  for (const auto& prefix : before.write) {
+    if (before.database == after.database && std::ranges::contains(after.write, prefix)) continue;
+    return refuse_order(
+        "the write prefix '{0}' cannot be taken away, because satellites may have writes to "
+        "deliver; set the scope {1} with --write '{0}' --db {2}",
+        prefix, after.name, before.database);
+  }
   return {};
 }
 
@@ -98,7 +105,11 @@ void SatelliteDirectory::decode(const SatelliteDocument& document) {
   if (parts.size() != 2) return;
   const auto kind = parts[0];
   const std::string id{parts[1]};
-  if (kind == "scope") set_or_erase(scopes_, id, decode_scope(id, document.value));
+  if (kind == "scope") {
+    set_or_erase(scopes_, id, decode_scope(id, document.value));
+    has_write_prefixes_ =
+        std::ranges::any_of(scopes_, [](auto& one) { return !one.second.write.empty(); });
+  }
   if (kind == "invitation") set_or_erase(invitations_, id, decode_invitation(id, document.value));
   if (kind == "link") set_or_erase(reports_, id, decode_link_report(document.value));
   if (kind == "upload") {
@@ -130,6 +141,20 @@ const HostDocument* SatelliteDirectory::owner_of(std::string_view name) const {
     if (wins) owner = &host;
   }
   return owner;
+}
+
+std::optional<std::string> SatelliteDirectory::writer_of(core::Space database,
+                                                         std::optional<core::BytesView> key) const {
+  const auto is_in = [this](const HostDocument* host, const std::string& scope) {
+    return host != nullptr && !is_removed(*host) && scope_of(*host) == scope;
+  };
+  for (const auto& [name, scope] : scopes_) {
+    if (scope.write.empty() || scope.database != database) continue;
+    for (const auto* const host : key ? std::vector{owner_of(scope.writer_of(*key))} : owners()) {
+      if (is_in(host, name)) return host->name;
+    }
+  }
+  return std::nullopt;
 }
 
 std::vector<const HostDocument*> SatelliteDirectory::owners() const {
@@ -204,7 +229,8 @@ std::expected<satellite::Grant, Refusal> SatelliteDirectory::grant_of(
   return satellite::Grant{.name = host.name,
                           .scope = scope->second.scope_of(host.name, version),
                           .addresses = scope->second.addresses,
-                          .receipt_ttl_ms = scope->second.receipt_ttl_ms()};
+                          .receipt_ttl_ms = scope->second.receipt_ttl_ms(),
+                          .is_name_reused = host.generation > 0};
 }
 
 Refusal SatelliteDirectory::refusal_of(const InvitationDocument& invitation,
@@ -292,6 +318,9 @@ core::Result<const HostDocument*> SatelliteDirectory::find_owner(std::string_vie
 // An equal scope is written again. After a restore, satellites may hold a later version than ours.
 core::Result<SatelliteChange> SatelliteDirectory::set_scope(const ScopeDocument& scope) const {
   STARLING_TRY(check(scope));
+  for (const auto& [name, other] : scopes_) {
+    if (name != scope.name) STARLING_TRY(check_disjoint(scope, other));
+  }
   const auto* outcome = "was created";
   if (const auto known = scopes_.find(scope.name); known != scopes_.end()) {
     STARLING_TRY(check_own_keys(known->second, scope));

@@ -57,6 +57,10 @@ class SatelliteDirectory {
   bool is_removed(const HostDocument& host) const;
   // Whether a second host has been admitted under this name concurrently. That host is refused.
   bool is_contested(const HostDocument& owner) const;
+  bool has_write_prefixes() const { return has_write_prefixes_; }
+  // The admitted satellite that owns this user key, or without one, any key of the database.
+  std::optional<std::string> writer_of(core::Space database,
+                                       std::optional<core::BytesView> key) const;
   // The scope that the host is in now.
   std::string scope_of(const HostDocument& host) const;
   LinkReport report_about(const HostDocument& host) const;
@@ -115,6 +119,7 @@ class SatelliteDirectory {
   Table<LinkReport> reports_;
   Table<satellite::Backlog> backlogs_;         // From the receipts, by name.
   Table<std::set<std::string>> keys_by_name_;  // An index of `hosts_`.
+  bool has_write_prefixes_ = false;
 };
 
 }

@@ -72,6 +72,7 @@ struct Pattern {
 std::vector<Pattern> patterns_of(const ScopeDocument& scope) {
   std::vector<Pattern> patterns;
   for (const auto& prefix : scope.read) patterns.push_back({prefix, prefix});
+  for (const auto& prefix : scope.write) patterns.push_back({prefix, prefix});
   for (const auto& stream : scope.send) patterns.push_back({stream, stream + '\0'});
   return patterns;
 }
@@ -102,7 +103,19 @@ satellite::Scope ScopeDocument::scope_of(std::string_view satellite, core::Hlc v
           .local_databases = local_databases,
           .send = filled_in(send, satellite),
           .keep_ms = keep_ms,
-          .bytes_per_day = bytes_per_day};
+          .bytes_per_day = bytes_per_day,
+          .write = filled_in(write, satellite)};
+}
+
+std::string_view ScopeDocument::writer_of(core::BytesView key) const {
+  for (const auto& prefix : write) {
+    const auto head = core::BytesView{prefix}.substr(0, prefix.find(placeholder));
+    if (!key.starts_with(head)) continue;
+    const auto rest = key.substr(head.size(), satellite::limits::name_bytes_max + 1);
+    const auto writer = rest.substr(0, rest.find_first_not_of(name_characters));
+    if (key.starts_with(with_name(prefix, writer))) return writer;
+  }
+  return {};
 }
 
 std::uint64_t ScopeDocument::host_expiry_ms(std::uint64_t now_ms) const {
@@ -124,6 +137,16 @@ core::Result<void> check(const ScopeDocument& scope) {
     if (address.size() > core::limits::address_bytes_max)
       return refuse("the address of an upstream is too long");
   }
+  for (const auto& prefix : scope.write) {
+    if (prefix.contains(placeholder)) continue;
+    return refuse(
+        fmt::format("the write prefix '{}' needs {{name}}, because only one satellite can own a "
+                    "key; for example, 'stock:{{name}}:'",
+                    prefix));
+  }
+  if (!scope.write.empty() && scope.forget_after_ms != 0)
+    return refuse(
+        "--write cannot be combined with --forget-after; hosts without a disk can use --send");
   for (auto one = patterns.begin(); one != patterns.end(); ++one) {
     const auto& [typed, prefix] = *one;
     if (typed.size() > limits::prefix_bytes_max)
@@ -152,16 +175,34 @@ core::Result<void> check(const ScopeDocument& scope) {
   return satellite::check(scope.scope_of(std::string(limits::name_bytes_max, 'a'), {}));
 }
 
+core::Result<void> check_disjoint(const ScopeDocument& scope, const ScopeDocument& other) {
+  if (scope.database != other.database) return {};
+  for (const auto& [owner, writer] : {std::pair{&scope, &other}, std::pair{&other, &scope}}) {
+    const ScopeDocument written{.name = writer->name, .send = writer->send, .write = writer->write};
+    for (const auto& owned : owner->write) {
+      for (const auto& [typed, prefix] : patterns_of(written)) {
+        if (prefix == owned || !may_overlap(owned, prefix)) continue;
+        return core::fail(
+            core::Errc::malformed,
+            fmt::format(
+                "'{}' of the scope {} and '{}' of the scope {} can match the same key; rename one",
+                owned, owner->name, typed, writer->name));
+      }
+    }
+  }
+  return {};
+}
+
 // ---- encoding -----------------------------------------------------------------------------------
 
 SatelliteDocument to_document(const ScopeDocument& scope) {
   using core::little_endian;
   const auto& [name, database, read, local_databases, addresses, forget_after_ms, send, keep_ms,
-               bytes_per_day] = scope;
+               bytes_per_day, write] = scope;
   return {"scope/" + name,
           pack({little_endian(database), pack(read), little_endian(local_databases.to_ullong()),
                 pack(addresses), little_endian(forget_after_ms), pack(send), little_endian(keep_ms),
-                little_endian(bytes_per_day)})};
+                little_endian(bytes_per_day), pack(write)})};
 }
 
 std::optional<ScopeDocument> decode_scope(std::string_view id, core::BytesView value) {
@@ -174,7 +215,8 @@ std::optional<ScopeDocument> decode_scope(std::string_view id, core::BytesView v
                             .forget_after_ms = in.number(),
                             .send = unpacked(in.view()),
                             .keep_ms = in.number(),
-                            .bytes_per_day = in.number()};
+                            .bytes_per_day = in.number(),
+                            .write = unpacked(in.view())};
   return check(scope) ? std::optional{scope} : std::nullopt;
 }
 

@@ -47,9 +47,12 @@ struct ScopeDocument {
   std::vector<core::Bytes> send{};
   std::uint64_t keep_ms = satellite::limits::keep_ms_default;
   std::uint64_t bytes_per_day = satellite::limits::bytes_per_day_default;
+  std::vector<core::Bytes> write{};  // Each contains "{name}".
 
   bool uses_names() const;
-  bool has_uploads() const { return !send.empty(); }
+  bool has_uploads() const { return !send.empty() || !write.empty(); }
+  // The name of the satellite that would own this user key in this scope; empty: there is none.
+  std::string_view writer_of(core::BytesView key) const;
   satellite::Scope scope_of(std::string_view satellite, core::Hlc version) const;
   // The expiry of a host that is linked now, one to two periods ahead. It is the same for all hosts
   // during a period, so that their renewals share their packets.
@@ -64,6 +67,8 @@ struct ScopeDocument {
 
 // Fails with a sentence for operators if the scope breaks a rule for any names of satellites.
 core::Result<void> check(const ScopeDocument& scope);
+// Fails if a write prefix of one scope overlaps a stream or a different write prefix of the other.
+core::Result<void> check_disjoint(const ScopeDocument& scope, const ScopeDocument& other);
 
 // The cluster's identity and its expulsions. An invitation is valid only in the era in which it was
 // made, because an expelled member or a backup may have leaked it.

@@ -189,6 +189,7 @@ Number of_uploads(const Measurements& from) {
   return from.node.uploads ? number(std::invoke(figure, *from.node.uploads)) : Number{};
 }
 std::uint64_t backlog_entries(const UploadStatus& uploads) { return uploads.backlog.entries; }
+std::uint64_t backlog_keys(const UploadStatus& uploads) { return uploads.backlog.keys; }
 core::Duration backlog_age(const UploadStatus& uploads) {
   return uploads.age.value_or(core::Duration{});
 }
@@ -437,6 +438,9 @@ constexpr Metric all_metrics[] = {
     gauge("upload_backlog_entries", Unit::count,
           "On a satellite: stream entries that no member has confirmed.",
           of_uploads<backlog_entries>),
+    gauge("upload_backlog_keys", Unit::count,
+          "On a satellite: keys under write prefixes that are known to have unconfirmed changes.",
+          of_uploads<backlog_keys>),
     gauge(
         "upload_backlog_age", Unit::duration,
         "On a satellite: age of the oldest write that no member has confirmed; 0 if there is none.",

@@ -435,7 +435,7 @@ const Command* Connection::resolve(const Arguments& arguments, std::string& erro
     error = texts::only_listening(command->name);
   } else if (!command->has(flag_loading) && service_.world.is_loading()) {
     error = text_of(node::Refused{node::Refusal::first_sync});
-  } else if (service_.is_satellite) {
+  } else if (service_.has_scope_rules(command->has(flag_write))) {
     error = satellite_refusal(service_.world, *command, arguments, database);
   }
   return command;

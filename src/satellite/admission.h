@@ -55,9 +55,11 @@ struct Grant {
   // As core::ConflictRules::by_prefix.
   std::map<core::Bytes, core::ConflictRule, std::less<>> conflict_rules{};
   std::vector<std::string> addresses{};  // Of the scope's upstreams, "host:port".
-  std::uint64_t receipt_ttl_ms = 0;      // See Sender. It is not sent.
+  // See Sender. These two are not sent.
+  std::uint64_t receipt_ttl_ms = 0;
+  bool is_name_reused = false;
 
-  Sender sender() const { return {name, receipt_ttl_ms}; }
+  Sender sender() const { return {name, receipt_ttl_ms, is_name_reused}; }
 
   friend bool operator==(const Grant&, const Grant&) = default;
 };

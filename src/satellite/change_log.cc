@@ -38,7 +38,33 @@ void ChangeLog::unfollow(const Topic& followed) {
   topic.left_at_ = end_;
 }
 
+const LogPosition& ChangeLog::watch(const core::Bytes& prefix) {
+  const auto [at, is_new] = overwritten_at_.try_emplace(prefix);
+  if (is_new) at->second = ++end_;
+  return at->second;
+}
+
+void ChangeLog::note_upload(core::Hlc after, core::Hlc up_to) {
+  if (!overwritten_at_.empty()) uploads_.emplace_back(after, up_to);
+}
+
+// This node's writes are in the order of their stamps.
+void ChangeLog::note_overwrites(std::span<const ports::Change> changes) {
+  for (const auto& change : changes) {
+    if (!change.is_write() || change.is_stubbing) continue;
+    if (const auto made = change.after.made().hlc; change.is_ours) {
+      while (!uploads_.empty() && uploads_.front().second < made) uploads_.pop_front();
+      if (!uploads_.empty() && uploads_.front().first < made) continue;
+    }
+    const auto base = core::key_for_users(change.key);
+    const auto behind = overwritten_at_.upper_bound(base);
+    if (behind == overwritten_at_.begin()) continue;
+    if (auto& [prefix, position] = *std::prev(behind); base.starts_with(prefix)) position = ++end_;
+  }
+}
+
 void ChangeLog::on_stored(std::span<const ports::Change> changes) {
+  if (!overwritten_at_.empty()) note_overwrites(changes);
   if (topics_.empty()) return;
   if (!std::exchange(are_topics_linked_, true)) link_topics();
   // A stub is no change. But it may have overwritten its own record, which is then logged instead.
@@ -111,6 +137,7 @@ void ChangeLog::clear() {
     topic.bytes_ = 0;
     topic.complete_after_ = topic.newest_ = end_;
   }
+  for (auto& position : std::views::values(overwritten_at_)) position = end_;
   bytes_ = 0;
 }
 

@@ -12,6 +12,7 @@
 #include <functional>
 #include <map>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "core/bytes.h"
@@ -52,6 +53,12 @@ class ChangeLog {
   const Topic& follow(const core::Bytes& prefix);
   void unfollow(const Topic& topic);
 
+  // For a write prefix: the position of its last change that was not an upload through this member.
+  // The result stays valid and current.
+  const LogPosition& watch(const core::Bytes& prefix);
+  // This node's stamps in (after, up_to] are those of an upload. The store does not have them yet.
+  void note_upload(core::Hlc after, core::Hlc up_to);
+
   // The store has taken a batch with these changes. Sweeps and purges are not logged, because one
   // DEL of a large hash would flood the log.
   void on_stored(std::span<const ports::Change> changes);
@@ -72,11 +79,14 @@ class ChangeLog {
 
  private:
   void add(const ports::Change& change);
+  void note_overwrites(std::span<const ports::Change> changes);
   void link_topics();
   void drop_oldest(Topic& topic);
   void make_space();
 
   std::map<core::Bytes, Topic, std::less<>> topics_;
+  std::map<core::Bytes, LogPosition, std::less<>> overwritten_at_;  // No prefix contains another.
+  std::deque<std::pair<core::Hlc, core::Hlc>> uploads_;
   bool are_topics_linked_ = true;
   bool has_useless_topic_ = false;
   LogPosition end_ = 1;

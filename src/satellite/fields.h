@@ -1,6 +1,5 @@
 #pragma once
-// The fields of what satellites and their upstreams store: saved_state.h, upload_state.h,
-// receipt.h.
+// The fields of what saved_state.h, upload_state.h and receipt.h store.
 
 #include <cstddef>
 
@@ -27,6 +26,14 @@ void append_list(core::Bytes& out, const auto& items, const auto& append) {
 }
 void read_list(core::ByteReader& in, const auto& read_one) {
   for (auto left = in.number(length_bytes); left > 0 && !in.is_truncated(); --left) read_one();
+}
+
+void append_texts(core::Bytes& out, const auto& texts) { append_list(out, texts, append_text); }
+template <typename Texts>
+Texts read_texts(core::ByteReader& in) {
+  Texts texts;
+  read_list(in, [&] { texts.insert(texts.end(), read_text(in)); });
+  return texts;
 }
 
 inline void append_position(core::Bytes& out, const StreamPosition& position) {

@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 // An upstream keeps a link, and up to `prefixes_max` topics of its change log, for each satellite.
 inline constexpr std::size_t satellites_max = 5000;
 inline constexpr std::size_t scopes_max = 64;
-inline constexpr std::size_t prefixes_max = 16;  // Including the streams.
+inline constexpr std::size_t prefixes_max = 16;  // Of all kinds, including the streams.
 // With the satellite's name filled in. Each comparison sends a prefix about twelve times.
 inline constexpr std::size_t prefix_bytes_max = 512;
 // Of scopes and satellites: as for a label of a host name.
@@ -111,7 +111,28 @@ inline constexpr std::size_t entries_in_progress_max = 1024;
 // What a call costs beside its entries: in that unit, and in bytes of a scope's rate.
 inline constexpr std::size_t entries_per_call = 4;
 inline constexpr std::size_t charged_bytes_per_entry = 64;
-// The uploads above twice `upload_bytes` that a member holds. It refuses further ones for a while.
+// The uploads above four times `upload_bytes` that a member holds. Further ones are refused.
 inline constexpr std::size_t large_uploads_bytes_max = 32 * 1024 * 1024;
+
+// ---- write prefixes -----------------------------------------------------------------------------
+// The names of about 35,000 changed rows. Beyond that, the satellite compares the prefix.
+inline constexpr std::size_t changed_rows_bytes_max = 4 * 1024 * 1024;
+// Beyond this many keys, too.
+inline constexpr std::size_t queued_comparisons_max = 256;
+// One request of a comparison covers this much, and has a digest of 8 bytes for each bucket.
+inline constexpr std::size_t page_rows = 1024;
+inline constexpr std::size_t page_bytes = 512 * 1024;
+inline constexpr std::size_t rows_per_bucket = 16;
+inline constexpr std::size_t row_buckets_max = 64;
+// The pages that a member lists concurrently. Each can take a few milliseconds of one turn.
+inline constexpr std::size_t row_listings_max = 2;
+inline constexpr std::size_t charged_bytes_per_check = 4 * 1024;  // Of the repair rate.
+inline constexpr auto page_pause_most = 5s;  // Before a page is asked for again.
+inline constexpr auto overwrites_forgotten_after = 1min;
+// A download waits this long for all members' writes, unless it replaces a disk.
+inline constexpr auto first_rows_timeout = 10s;
+inline constexpr auto lagging_after = 30s;  // Otherwise, it asks for an operator after this time.
+// A stored number is at most this far above a member's clock, so that a new disk can exceed it.
+inline constexpr std::uint64_t number_lead_ms_max = 24 * 60 * 60 * 1000;
 
 }

@@ -1,5 +1,7 @@
 #include "satellite/messages.h"
 
+#include <string>
+
 #include "satellite/limits.h"
 
 namespace starling::satellite {
@@ -13,11 +15,20 @@ bool is_one_of(const auto& message) {
 }
 
 Lane lane_of(const Request& request) {
+  if (is_one_of<CheckRows>(request)) return Lane::check;
   return is_one_of<Resume, Upload, Leave>(request) ? Lane::upload : Lane::download;
 }
 
 Lane lane_of(const Reply& reply) {
+  if (is_one_of<Checked>(reply.body)) return Lane::check;
   return is_one_of<Resumed, Uploaded>(reply.body) ? Lane::upload : Lane::download;
+}
+
+std::string text_of(const Backlog& backlog) {
+  const auto entries =
+      std::to_string(backlog.entries) + (backlog.entries == 1 ? " entry" : " entries");
+  const auto keys = std::to_string(backlog.keys) + (backlog.keys == 1 ? " key" : " keys");
+  return backlog.keys == 0 ? entries : backlog.entries == 0 ? keys : entries + " and " + keys;
 }
 
 EntryProblem problem_with_entry(std::span<const core::BytesView> fields) {

@@ -3,13 +3,16 @@
 // specified in schema/satellite.capnp. The satellite has at most one request open in each *lane*,
 // and each request has one reply.
 //
-//   download   Divide   Divided    fingerprints of the upstream's tree, as for a diff
-//              Match    Matched    the upstream's records that differ from a sketch of the
-//              satellite's Fetch    Fetched    the present records of some keys Poll     Changed
-//              the present records of the next keys in the change log
-//   upload     Resume   Resumed    how far the members have the satellite's streams
-//              Upload   Uploaded   stores the next entries
-//              Leave               removes the satellite, which ends the link
+//   download   Divide      Divided    fingerprints of the upstream's tree, as for a diff
+//              Match       Matched    the upstream's records that differ from a sketch
+//              Fetch       Fetched    the present records of some keys
+//              Poll        Changed    the present records of the next keys in the change log
+//
+//   upload     Resume      Resumed    how far the members have the satellite's uploads
+//              Upload      Uploaded   stores the next entries and rows
+//              Leave                  removes the satellite, which ends the link
+//
+//   check      CheckRows   Checked    compares or downloads a page of a write prefix
 
 #include <cstddef>
 #include <cstdint>
@@ -62,7 +65,7 @@ struct Hurry {
   friend bool operator==(const Hurry&, const Hurry&) = default;
 };
 
-using Request = std::variant<Divide, Match, Fetch, Poll, Hurry, Resume, Upload, Leave>;
+using Request = std::variant<Divide, Match, Fetch, Poll, Hurry, Resume, Upload, Leave, CheckRows>;
 
 // ---- replies ------------------------------------------------------------------------------------
 
@@ -97,6 +100,8 @@ struct Changed {
   bool is_at_end = false;
   // At the end: with this reply, the satellite has all writes of these writers up to these stamps.
   std::vector<core::Stamp> bounds{};
+  // Bit n: something other than an upload may have changed the nth write prefix of the scope.
+  std::uint16_t overwritten = 0;
   friend bool operator==(const Changed&, const Changed&) = default;
 };
 
@@ -129,7 +134,8 @@ struct Watermarks {
 };
 
 struct Reply {
-  using Body = std::variant<Divided, Matched, Fetched, Changed, Declined, Resumed, Uploaded>;
+  using Body =
+      std::variant<Divided, Matched, Fetched, Changed, Declined, Resumed, Uploaded, Checked>;
 
   core::Hlc hlc{};  // The upstream's time, read after the records.
   // A link's first download has it, and so does each Fetched and Matched. Most others do not.
@@ -138,8 +144,8 @@ struct Reply {
   friend bool operator==(const Reply&, const Reply&) = default;
 };
 
-enum class Lane : std::uint8_t { download, upload };
-inline constexpr std::size_t lanes = 2;
+enum class Lane : std::uint8_t { download, upload, check };
+inline constexpr std::size_t lanes = 3;
 Lane lane_of(const Request& request);
 // Declined counts as a download, whichever request it answers.
 Lane lane_of(const Reply& reply);

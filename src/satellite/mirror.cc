@@ -270,6 +270,7 @@ bool Mirror::on_changed(Link& link, Changed changed) {
   if (changed.position == 0 || (changed.gaps & ~all_prefixes()) != 0) return false;
   if (!std::ranges::all_of(changed.records, is_valid)) return false;
   link.is_polling = false;
+  callbacks_.on_polled(changed.overwritten);
   // The next poll would wait this long at the upstream, and hold up each request of the diff.
   if (link.is_asking && changed.is_at_end)
     link.next_poll_at = clock_.instant() + limits::poll_pause;

@@ -38,6 +38,8 @@ class Mirror {
     std::function<void(core::Hlc, const Watermarks&)> on_time;
     // The store has removed a record that clients may have read, and no other one replaces it.
     std::function<void(const core::Bytes& key)> on_dropped;
+    // A poll has been answered. Has Changed::overwritten.
+    std::function<void(std::uint16_t)> on_polled;
   };
 
   // The references must outlive this object. `saved`: as persisted in ports::Meta::satellite.
@@ -75,6 +77,7 @@ class Mirror {
   const std::shared_ptr<const Scope>& scope() const { return state_.scope; }
   // `none` also for the keys that the satellite uploads.
   Access access_to(core::Space database, core::BytesView user_key) const;
+  bool is_clock_ahead() const;  // See Shortfall.
   MirrorStatus status() const;
 
  private:
@@ -118,7 +121,6 @@ class Mirror {
   Prefixes all_prefixes() const;
   bool has_loaded(core::BytesView user_prefix) const;
   void on_loaded_changed();
-  bool is_clock_ahead() const;
   bool is_complete() const { return to_compare_ == 0 && shortfall_ == Shortfall::none; }
   // The records that were lost here, or whose values are needed again, since the start.
   std::pair<std::uint64_t, core::Hlc> losses() const;

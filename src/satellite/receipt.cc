@@ -11,20 +11,22 @@ core::Bytes Receipt::key_of(std::string_view satellite) {
 
 // A later release may append fields.
 core::Bytes Receipt::encode() const {
-  auto out = core::little_endian(left.entries);
-  append_list(out, positions, [](core::Bytes& to, const auto& stream) {
+  core::Bytes out;
+  for (const auto one : {left.entries, left.keys, number}) out += core::little_endian(one);
+  append_list(out, streams, [](core::Bytes& to, const auto& stream) {
     append_text(to, stream.first);
-    append_position(to, stream.second);
+    append_position(to, stream.second.position);
+    to += core::little_endian(stream.second.stored_at.value);
   });
   return out;
 }
 
 Receipt Receipt::decode(core::BytesView bytes) {
   core::ByteReader in{bytes};
-  Receipt receipt{.left = {.entries = in.number()}};
+  Receipt receipt{.left = {.entries = in.number(), .keys = in.number()}, .number = in.number()};
   read_list(in, [&] {
-    auto& position = receipt.positions[read_text(in)];
-    position = read_position(in);
+    auto& stream = receipt.streams[read_text(in)];
+    stream = {read_position(in), in.timestamp()};
   });
   return in.is_truncated() ? Receipt{} : receipt;
 }

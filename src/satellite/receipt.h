@@ -12,8 +12,14 @@
 namespace starling::satellite {
 
 struct Receipt {
-  Backlog left{};  // As the satellite has reported it.
-  std::map<core::Bytes, StreamPosition, std::less<>> positions{};  // By the encoded key.
+  struct Stream {
+    StreamPosition position{};
+    core::Hlc stored_at{};  // The members' stamp for that entry, or a later one.
+  };
+
+  Backlog left{};                                        // As the satellite has reported it.
+  std::uint64_t number = 0;                              // The highest Upload::number.
+  std::map<core::Bytes, Stream, std::less<>> streams{};  // By the encoded key.
 
   // The encoded key of the document.
   static core::Bytes key_of(std::string_view satellite);

@@ -5,18 +5,6 @@
 #include "satellite/fields.h"
 
 namespace starling::satellite {
-namespace {
-
-void append_texts(core::Bytes& out, const auto& texts) { append_list(out, texts, append_text); }
-
-template <typename Texts>
-Texts read_texts(core::ByteReader& in) {
-  Texts texts;
-  read_list(in, [&] { texts.insert(texts.end(), read_text(in)); });
-  return texts;
-}
-
-}
 
 // A later release may append fields.
 core::Bytes SavedState::encode() const {
@@ -30,6 +18,7 @@ core::Bytes SavedState::encode() const {
   append_texts(out, scope->send);
   out += core::little_endian(scope->keep_ms);
   out += core::little_endian(scope->bytes_per_day);
+  append_texts(out, scope->write);
   append_texts(out, loaded);
   append_texts(out, erasing);
   out += core::little_endian(own_databases.to_ullong());
@@ -46,7 +35,8 @@ SavedState SavedState::decode(core::BytesView bytes) {
                     .local_databases = in.number(),
                     .send = read_texts<std::vector<core::Bytes>>(in),
                     .keep_ms = in.number(),
-                    .bytes_per_day = in.number()};
+                    .bytes_per_day = in.number(),
+                    .write = read_texts<std::vector<core::Bytes>>(in)};
   SavedState state{.scope = std::make_shared<const Scope>(scope),
                    .loaded = read_texts<std::set<core::Bytes>>(in),
                    .erasing = read_texts<std::set<core::Bytes>>(in),

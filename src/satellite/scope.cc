@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/state/own_keys.h"
 #include "satellite/limits.h"
 
 namespace starling::satellite {
@@ -19,6 +20,16 @@ std::vector<core::Bytes> Scope::streams() const {
   std::vector<core::Bytes> keys;
   for (const auto& stream : send) keys.push_back(core::encode_key(stream, database));
   return keys;
+}
+
+std::vector<core::Bytes> Scope::write_prefixes() const {
+  std::vector<core::Bytes> prefixes;
+  for (const auto& prefix : write) prefixes.push_back(core::begin_of_user_keys(prefix, database));
+  return prefixes;
+}
+
+bool Scope::writes(core::BytesView key) const {
+  return std::ranges::any_of(write_prefixes(), [key](auto& one) { return key.starts_with(one); });
 }
 
 std::optional<std::size_t> Scope::prefix_of(core::BytesView record) const {
@@ -63,11 +74,11 @@ core::Result<void> check(const Scope& scope) {
     return refuse(fmt::format("database {} holds the scope's prefixes, so it cannot be local",
                               scope.database));
   }
-  if (scope.read.size() + scope.send.size() > limits::prefixes_max) {
+  if (scope.read.size() + scope.send.size() + scope.write.size() > limits::prefixes_max) {
     return refuse(
         fmt::format("a scope may have at most {} prefixes and streams", limits::prefixes_max));
   }
-  for (const auto* const list : {&scope.read, &scope.send}) {
+  for (const auto* const list : {&scope.read, &scope.send, &scope.write}) {
     const auto is_long = [](const auto& one) { return one.size() > limits::prefix_bytes_max; };
     if (std::ranges::any_of(*list, is_long)) {
       return refuse(
@@ -78,15 +89,23 @@ core::Result<void> check(const Scope& scope) {
   if (std::ranges::adjacent_find(scope.send) != scope.send.end())
     return refuse("a stream is named twice");
   for (const auto& stream : scope.streams()) {
-    if (scope.reads(stream)) return refuse("a stream lies under a prefix");
+    if (scope.reads(stream) || scope.writes(stream)) return refuse("a stream lies under a prefix");
   }
   if (scope.bytes_per_day < limits::bytes_per_day_least ||
       scope.bytes_per_day > limits::bytes_per_day_most)
     return refuse("the rate must be from 1MiB to 1TiB a day");
   if (scope.keep_ms > core::Hlc::ms_max) return refuse("entries cannot be kept for that long");
+  const auto is_too_long = [](auto& prefix) {
+    return prefix.size() > replica::OwnKeys::key_bytes_max;
+  };
+  if (std::ranges::any_of(scope.write, is_too_long))
+    return refuse("a write prefix may have at most 256 bytes, counting 63 for the name");
+  auto prefixes = scope.read;
+  prefixes.insert(prefixes.end(), scope.write.begin(), scope.write.end());
+  std::ranges::sort(prefixes);
   const auto overlap = std::ranges::adjacent_find(
-      scope.read, [](const auto& one, const auto& next) { return next.starts_with(one); });
-  if (overlap != scope.read.end()) {
+      prefixes, [](const auto& one, const auto& next) { return next.starts_with(one); });
+  if (overlap != prefixes.end()) {
     return refuse(
         fmt::format("the prefix '{}' is already part of '{}'", *std::next(overlap), *overlap));
   }

@@ -32,8 +32,13 @@ struct Scope {
   std::uint64_t keep_ms =
       limits::keep_ms_default;  // It keeps an entry this long after its delivery.
   std::uint64_t bytes_per_day = limits::bytes_per_day_default;  // Of all its uploads.
+  std::vector<core::Bytes> write{};  // Prefixes of the user keys that it owns. As `read`.
 
-  bool has_uploads() const { return !send.empty(); }
+  bool has_uploads() const { return !send.empty() || !write.empty(); }
+  // The encoded prefixes of `write`, in the same order.
+  std::vector<core::Bytes> write_prefixes() const;
+  // Whether it owns this encoded key.
+  bool writes(core::BytesView key) const;
   // The encoded keys of `send`, in the same order.
   std::vector<core::Bytes> streams() const;
 
@@ -56,6 +61,7 @@ struct Sender {
   std::string name{};
   // The members forget its receipt this long after its last upload. Zero: never.
   std::uint64_t receipt_ttl_ms = 0;
+  bool is_name_reused = false;
 
   friend bool operator==(const Sender&, const Sender&) = default;
 };

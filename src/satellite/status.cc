@@ -1,5 +1,10 @@
 #include "satellite/status.h"
 
+#include <algorithm>
+#include <chrono>
+
+#include "core/key.h"
+
 namespace starling::satellite {
 
 std::string_view text_of(LinkProblem problem) {
@@ -26,6 +31,18 @@ std::string_view text_of(LinkProblem problem) {
       break;
   }
   return "";
+}
+
+void UploadStatus::note(Problem found, core::BytesView encoded_key) {
+  if (found < problem) return;
+  problem = found;
+  key = core::decode_key(encoded_key).value_or("");
+}
+
+void UploadStatus::note_unsent(core::Hlc made, core::Hlc now) {
+  const std::chrono::milliseconds passed{
+      std::max<std::int64_t>(now.signed_ms() - made.signed_ms(), 0)};
+  age = std::max<core::Duration>(age.value_or(passed), passed);
 }
 
 }

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -24,6 +25,7 @@ enum class Access : std::uint8_t {
   read_only,  // It is under a read prefix.
   full,       // It is in a local database.
   outbox,     // It is a stream that the satellite sends. Clients may read and add entries.
+  owned,      // It is under a write prefix.
   closed,     // It is uploaded, but the satellite is leaving. Clients may only read it.
   retired,    // It was uploaded under an earlier scope. Clients may read and delete it.
 };
@@ -98,9 +100,14 @@ struct UploadStatus {
     unusable_key,
     busy,
     disk_full,
-    not_granted,  // The upstream's version of the scope lacks `key`.
+    unreadable,   // `key` is corrupt here.
+    member_lags,  // A download waits for the writes of `lagging`.
+    not_granted,  // The upstream's version of the scope lacks a stream or a write prefix.
     retired,      // So does the newest version, but `key` still has data.
-    left,         // The satellite has left its cluster.
+    // See RowsState::Ownership.
+    damaged,
+    old_copy,
+    left,  // The satellite has left its cluster.
   };
   struct Stream {
     core::Bytes key{};  // The user's.
@@ -113,13 +120,21 @@ struct UploadStatus {
   std::optional<core::Duration> age{};  // Of the oldest write in the backlog.
   // The present upstream has said what it holds. Otherwise the backlog may be larger or smaller.
   bool is_confirmed = false;
-  Problem problem = Problem::none;
-  core::Bytes key{};  // The user's key that the problem concerns, if it concerns only one.
+  bool is_comparing = false;  // The backlog may lack keys that a comparison has yet to find.
+  std::vector<core::Bytes> loading{};  // The write prefixes that have yet to be downloaded.
+  bool is_first_download = false;
+  Problem problem = Problem::none;  // The most serious one, which comes last in the list.
+  core::Bytes key{};  // The user's key or prefix that the problem concerns, if there is one.
+  std::string lagging{};
   // Since the start.
   std::optional<core::Duration> last_upload_ago{};
   std::uint64_t entries_sent = 0;
   // The most entries of a stream that an upstream has lacked, although they were trimmed here.
   std::uint64_t missing_entries = 0;
+  std::uint64_t rows_downloaded = 0;
+
+  void note(Problem found, core::BytesView encoded_key = {});
+  void note_unsent(core::Hlc made, core::Hlc now);
 };
 
 // A satellite, as its upstream sees it.

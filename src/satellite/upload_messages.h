@@ -3,10 +3,13 @@
 
 #include <cstdint>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "core/bytes.h"
+#include "core/range.h"
 #include "core/stamp.h"
+#include "crdt/element.h"
 #include "crdt/stream.h"
 
 namespace starling::satellite {
@@ -43,6 +46,32 @@ struct StreamEntries {
   friend bool operator==(const StreamEntries&, const StreamEntries&) = default;
 };
 
+// ---- write prefixes: see rows.h -----------------------------------------------------------------
+
+struct ElementRow {
+  core::Bytes name{};
+  core::Bytes value{};  // Of a field; or a score, as by crdt::encode_score.
+  friend bool operator==(const ElementRow&, const ElementRow&) = default;
+};
+
+// A key's own row, and some rows of its elements, all read at one moment.
+struct KeyRows {
+  core::Bytes key{};  // Encoded.
+  crdt::Type type = crdt::Type::none;
+  std::uint64_t expiry_ms = 0;
+  core::Bytes value{};     // Of a string.
+  std::uint64_t size = 0;  // All elements of the key.
+  std::vector<ElementRow> elements{};
+  std::vector<core::Bytes> removed{};  // The sub-keys of absent elements.
+  friend bool operator==(const KeyRows&, const KeyRows&) = default;
+};
+
+struct RowHash {
+  core::Bytes name{};
+  std::uint64_t hash = 0;
+  friend auto operator<=>(const RowHash&, const RowHash&) = default;
+};
+
 // ---- requests -----------------------------------------------------------------------------------
 
 // Precedes the uploads of a link.
@@ -53,14 +82,36 @@ struct Resume {
 // What a satellite has yet to upload.
 struct Backlog {
   std::uint64_t entries = 0;
+  std::uint64_t keys = 0;
+
+  bool is_empty() const { return entries == 0 && keys == 0; }
   friend bool operator==(const Backlog&, const Backlog&) = default;
 };
 
-// It is not empty, and not atomic: the upstream stores each stream with a call of its own.
+// "3 entries", "1 key", or "3 entries and 1 key".
+std::string text_of(const Backlog& backlog);
+
+// It is not empty, and not atomic: the upstream stores each stream and key with a call of its own.
 struct Upload {
   std::vector<StreamEntries> streams{};
+  std::vector<KeyRows> keys{};
+  // Rises with each upload that has keys, so that the members can recognise an old copy of a disk.
+  std::uint64_t number = 0;
   Backlog left{};  // After this upload.
   friend bool operator==(const Upload&, const Upload&) = default;
+};
+
+// Compares or downloads the rows in a range of names.
+struct CheckRows {
+  core::Range range{};
+  std::vector<std::uint64_t> digests{};  // Of the satellite's rows, by bucket. Empty: a download.
+  core::Hlc complete_up_to{};            // The upstream must have all members' writes up to here.
+  // The satellite's time. It has not deleted the keys that expire by then, so the upstream leaves
+  // them out.
+  std::uint64_t now_ms = 0;
+
+  bool is_download() const { return digests.empty(); }
+  friend bool operator==(const CheckRows&, const CheckRows&) = default;
 };
 
 struct Leave {
@@ -74,7 +125,17 @@ struct Resumed {
   // Another member has taken those entries. This one has only those confirmed by `only_up_to`.
   bool is_in_doubt = false;
   core::Hlc only_up_to{};
+  // The highest Upload::number so far. Zero only if no host has had this name before.
+  std::uint64_t number = 0;
   friend bool operator==(const Resumed&, const Resumed&) = default;
+};
+
+// A key that was refused, or has another number of elements than the satellite's.
+struct KeyOutcome {
+  std::uint16_t index = 0;  // Into Upload::keys.
+  bool is_refused = false;
+  std::uint64_t size = 0;
+  friend bool operator==(const KeyOutcome&, const KeyOutcome&) = default;
 };
 
 // What it does not name as refused is durable.
@@ -93,9 +154,20 @@ struct Uploaded {
 
   std::uint16_t refused_streams = 0;  // Bit n: the nth of Scope::send.
   Problem problem = Problem::none;
+  std::vector<KeyOutcome> keys{};
+  bool is_old_copy = false;  // All keys were refused, because the members have a higher number.
 
   bool refuses_all() const { return problem >= Problem::busy; }
   friend bool operator==(const Uploaded&, const Uploaded&) = default;
+};
+
+struct Checked {
+  core::Bytes end{};  // It covers the range up to here. Empty: the satellite must ask again later.
+  std::uint64_t differing = 0;    // Bit n: the nth digest differs.
+  std::vector<RowHash> hashes{};  // The upstream's rows in those buckets.
+  std::vector<KeyRows> keys{};    // Of a download.
+  std::string lagging{};          // A member whose writes the upstream is waiting for.
+  friend bool operator==(const Checked&, const Checked&) = default;
 };
 
 }

@@ -1,6 +1,7 @@
 #include "satellite/upload_state.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "core/time.h"
 #include "satellite/fields.h"
@@ -51,6 +52,10 @@ core::Bytes UploadState::encode() const {
       append_position(bytes, mark.position);
     });
   });
+  append_texts(out, rows.prefixes);
+  core::append_little_endian(out, std::to_underlying(rows.ownership), 1);
+  core::append_little_endian(out, rows.was_loaded, 1);
+  out += core::little_endian(rows.unsent_since.value_or(core::Hlc{}).value);
   return out;
 }
 
@@ -63,6 +68,10 @@ UploadState UploadState::decode(core::BytesView bytes) {
     deliveries.floor_ = read_position(in);
     read_list(in, [&] { deliveries.marks_.push_back({in.timestamp(), read_position(in)}); });
   });
+  state.rows = {.prefixes = read_texts<std::set<core::Bytes>>(in),
+                .ownership = static_cast<RowsState::Ownership>(in.number(1)),
+                .was_loaded = in.number(1) != 0};
+  if (const auto since = in.timestamp(); since != core::Hlc{}) state.rows.unsent_since = since;
   return in.is_truncated() ? UploadState{} : state;
 }
 

@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -41,11 +43,28 @@ class Deliveries {
   std::vector<Mark> marks_;  // In the order of their positions. They cover all untrimmed entries.
 };
 
+struct RowsState {
+  enum class Ownership : std::uint8_t {
+    owning,
+    // These two upload no rows, because that could erase newer ones.
+    old_copy,
+    damaged,
+    claiming,  // An operator has decided that this disk's rows win.
+  };
+
+  std::set<core::Bytes> prefixes{};  // Encoded. This disk has their rows.
+  Ownership ownership = Ownership::owning;
+  bool was_loaded = false;  // It has once had all prefixes of its scope.
+  // Set while the members may lack a write that is over a minute old: about when that was made.
+  std::optional<core::Hlc> unsent_since{};
+};
+
 struct UploadState {
   std::string name{};  // Under which the satellite has last uploaded.
   // By the encoded key. A stream that has left the scope stays until it is empty.
   std::map<core::Bytes, Deliveries, std::less<>> streams{};
   bool has_left = false;  // `starling cluster leave` has delivered everything.
+  RowsState rows{};
 
   core::Bytes encode() const;
   // Empty or invalid bytes give a satellite that has never uploaded. It keeps its keys.

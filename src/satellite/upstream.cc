@@ -94,6 +94,8 @@ void Upstream::on_link_up(LinkId id, std::shared_ptr<const Scope> scope) {
   STARLING_ASSERT(!links_.contains(id));
   Link link{.scope = std::move(scope), .asked_at = clock_.instant()};
   for (const auto& range : link.scope->ranges()) link.topics.push_back(&log_.follow(range.begin));
+  for (const auto& prefix : link.scope->write_prefixes())
+    link.overwritten_at.push_back(&log_.watch(prefix));
   links_.emplace(id, std::move(link));
 }
 
@@ -214,7 +216,9 @@ void Upstream::scan_polls() {
 bool Upstream::has_news_for(const Link& link, const Poll& poll) const {
   const auto has_changes = [&](const auto* topic) { return topic->has_news_after(poll.after); };
   const auto has_risen = [&](const auto& bound) { return bound_of(bound.origin) > bound.hlc; };
+  const auto is_new = [&](const LogPosition* position) { return *position > poll.after; };
   return poll.wants_reply || std::ranges::any_of(link.topics, has_changes) ||
+         std::ranges::any_of(link.overwritten_at, is_new) ||
          std::ranges::any_of(poll.bounds, has_risen);
 }
 
@@ -302,6 +306,9 @@ Upstream::Window Upstream::window_for(Link& link, const Poll& poll) const {
     } else {
       whole.push_back(link.topics[index]);
     }
+  }
+  for (const auto& [index, position] : std::views::enumerate(link.overwritten_at)) {
+    if (*position > poll.after) changed.overwritten |= static_cast<std::uint16_t>(1 << index);
   }
   if (poll.after >= link.round_end || changed.gaps != 0) link.round_end = log_.end();
   const auto entries = ChangeLog::last_entries(poll.after, link.round_end, whole);

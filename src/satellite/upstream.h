@@ -1,6 +1,6 @@
 #pragma once
 // A member's side of its links to satellites. It checks each request against the satellite's scope,
-// and answers from the newest records. Nothing that a satellite sends changes the member's data,
+// and answers from the newest records. Nothing in a download changes the member's data,
 // its clock or its purges.
 //
 //   idle ──Divide, Match, Fetch──▶ queued ──its turn──▶ reading ──records durable──▶ idle
@@ -58,7 +58,8 @@ class Upstream {
 
   struct Link {
     std::shared_ptr<const Scope> scope;
-    std::vector<const ChangeLog::Topic*> topics{};  // One for each prefix.
+    std::vector<const ChangeLog::Topic*> topics{};     // One for each read prefix.
+    std::vector<const LogPosition*> overwritten_at{};  // One for each write prefix.
     Stage stage = Stage::idle;
     Request request{};  // The open request, or else the last one.
     core::Instant asked_at{};

@@ -53,6 +53,7 @@ static_assert(Versions{}.oldest == schema::OLDEST_PROTOCOL_VERSION);
 static_assert(Versions{}.newest() == schema::PROTOCOL_VERSION);
 static_assert(are_equal(schema::satellite::UploadProblem::DISK_FULL,
                         satellite::Uploaded::problem_last));
+static_assert(are_equal(schema::satellite::RowType::ZSET, crdt::Type::zset));
 static_assert(satellite_protocol_version == schema::satellite::CURRENT_VERSION);
 
 // What stands at the head of a message.

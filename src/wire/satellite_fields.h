@@ -59,6 +59,7 @@ void fields(auto& pass, Is<satellite::Scope> auto& scope) {
   pass.optional(FIELD(Streams), scope.send, prefixes, each_prefix);
   pass(FIELD(KeepMs), scope.keep_ms);
   pass(FIELD(BytesPerDay), scope.bytes_per_day);
+  pass.optional(FIELD(WritePrefixes), scope.write, prefixes, each_prefix);
 }
 
 using PrefixAndRule = std::pair<core::Bytes, core::ConflictRule>;
@@ -100,7 +101,7 @@ inline constexpr AtMost polled_bounds{satellite::limits::bounds_max, "bounds"};
 
 void fields(auto& pass, Is<satellite::Request> auto& request) {
   pass.one_of(request, FIELD(Divide), FIELD(Match), FIELD(Fetch), FIELD(Poll), FIELD(Hurry),
-              FIELD(Resume), FIELD(Upload), FIELD(Leave));
+              FIELD(Resume), FIELD(Upload), FIELD(Leave), FIELD(CheckRows));
 }
 
 void fields(auto& pass, Is<satellite::Fetch> auto& fetch) {
@@ -130,9 +131,38 @@ void fields(auto& pass, Is<satellite::StreamEntries> auto& part) {
   pass(FIELD(Entries), part.entries, AtMost{satellite::limits::upload_entries_max, "entries"});
 }
 
+inline constexpr Blob row_part{satellite::limits::request_bytes_max, "row"};
+inline constexpr AtMost uploaded_rows{satellite::limits::upload_entries_max, "rows"};
+inline constexpr AtMost page_rows{4 * satellite::limits::page_rows, "rows"};
+
+void fields(auto& pass, Is<satellite::ElementRow> auto& row) {
+  pass(FIELD(Name), row.name, row_part);
+  pass.optional(FIELD(Value), row.value, row_part);
+}
+
+void fields(auto& pass, Is<satellite::KeyRows> auto& rows) {
+  pass(FIELD(Key), rows.key, encoded_key);
+  pass(FIELD(Type), rows.type, UpTo{crdt::Type::zset});
+  pass(FIELD(ExpiryMs), rows.expiry_ms);
+  pass.optional(FIELD(Value), rows.value, row_part);
+  pass(FIELD(Size), rows.size);
+  pass.optional(FIELD(Elements), rows.elements, page_rows);
+  pass.optional(FIELD(Removed), rows.removed, uploaded_rows, Each<Blob>{row_part});
+}
+
 void fields(auto& pass, Is<satellite::Upload> auto& upload) {
   pass.optional(FIELD(Streams), upload.streams, prefixes);
   pass(FIELD(EntriesLeft), upload.left.entries);
+  pass(FIELD(KeysLeft), upload.left.keys);
+  pass.optional(FIELD(Keys), upload.keys, uploaded_rows);
+  pass(FIELD(Number), upload.number);
+}
+
+void fields(auto& pass, Is<satellite::CheckRows> auto& check) {
+  pass(FIELD(Range), check.range);
+  pass(FIELD(Digests), check.digests, AtMost{satellite::limits::row_buckets_max, "digests"});
+  pass(FIELD(CompleteUpTo), check.complete_up_to);
+  pass(FIELD(NowMs), check.now_ms);
 }
 
 void fields(auto&, Is<satellite::Leave> auto&) {}
@@ -147,7 +177,7 @@ void fields(auto& pass, Is<satellite::Reply> auto& reply) {
 
 void fields(auto& pass, Is<satellite::Reply::Body> auto& body) {
   pass.one_of(body, FIELD(Divided), FIELD(Matched), FIELD(Fetched), FIELD(Changed), FIELD(Declined),
-              FIELD(Resumed), FIELD(Uploaded));
+              FIELD(Resumed), FIELD(Uploaded), FIELD(Checked));
 }
 
 void fields(auto& pass, Is<satellite::Watermarks> auto& watermarks) {
@@ -182,6 +212,7 @@ void fields(auto& pass, Is<satellite::Changed> auto& changed) {
   pass.optional(FIELD(Records), changed.records, RecordList{base});
   pass(FIELD(Gaps), changed.gaps);
   pass.negated(FIELD(HasMore), changed.is_at_end);
+  pass(FIELD(Overwritten), changed.overwritten);
 }
 
 void fields(auto& pass, Is<satellite::StreamPosition> auto& position) {
@@ -194,11 +225,33 @@ void fields(auto& pass, Is<satellite::Resumed> auto& resumed) {
   pass(FIELD(Positions), resumed.positions, prefixes);
   pass(FIELD(InDoubt), resumed.is_in_doubt);
   pass(FIELD(OnlyUpTo), resumed.only_up_to);
+  pass(FIELD(Number), resumed.number);
+}
+
+void fields(auto& pass, Is<satellite::KeyOutcome> auto& outcome) {
+  pass(FIELD(Index), outcome.index);
+  pass(FIELD(Refused), outcome.is_refused);
+  pass(FIELD(Size), outcome.size);
 }
 
 void fields(auto& pass, Is<satellite::Uploaded> auto& uploaded) {
   pass(FIELD(RefusedStreams), uploaded.refused_streams);
   pass(FIELD(Problem), uploaded.problem, UpTo{satellite::Uploaded::problem_last});
+  pass.optional(FIELD(Keys), uploaded.keys, uploaded_rows);
+  pass(FIELD(OldCopy), uploaded.is_old_copy);
+}
+
+void fields(auto& pass, Is<satellite::RowHash> auto& row) {
+  pass(FIELD(Name), row.name, row_part);
+  pass(FIELD(Hash), row.hash);
+}
+
+void fields(auto& pass, Is<satellite::Checked> auto& checked) {
+  pass(FIELD(End), checked.end, row_part);
+  pass(FIELD(Differing), checked.differing);
+  pass.optional(FIELD(Hashes), checked.hashes, page_rows);
+  pass.optional(FIELD(Keys), checked.keys, page_rows);
+  pass.optional(FIELD(Lagging), checked.lagging, node_name);
 }
 
 void fields(auto& pass, Is<satellite::Declined> auto& declined) {

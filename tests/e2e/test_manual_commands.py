@@ -28,7 +28,8 @@ ELSEWHERE = {"e2e/test_procedures.py": ("backup.md", "members.md"), "e2e/test_he
              "e2e/test_tokens.py": ("tokens.md",), "e2e/test_migration.py": ("upgrade.md",), "e2e/test_configuration.py": ("configuration.md",), "e2e/test_leave.py": ("removing-hosts.md",),
              "e2e/test_rebuilt_office.py": ("head-office.md",), "e2e/test_read_only_root.py": ("members.md",),
              "e2e/test_backup_stream.py": ("backup.md",), "e2e/test_satellite_manual.py": ("satellites.md",),
-             "e2e/test_satellite_conversion.py": ("satellites.md",), "kubernetes/test_manual.py": ("kubernetes.md",),
+             "e2e/test_satellite_conversion.py": ("satellites.md",), "e2e/test_uploads.py": ("uploads.md", "head-office.md"),
+             "kubernetes/test_manual.py": ("kubernetes.md",),
              "release/try_release.py": ("start.md", "install.md", "upgrade.md", "users.md", "troubleshooting.md")}
 checks, typed = Checks(), set()
 

@@ -115,22 +115,96 @@ def sending():
         equal((int(office.redis("HGET", "sold", "4711")), office.redis("XLEN", "orders")),
               (sum(int(one["count"]) for one in orders) + 1, 0))
 
-
-def accidents():
     with checks.case("an image that boots twice sends the entries of both boots"):
-        shop.stop()
-        shutil.copytree(shop.data_dir, shop.folder / "image")
+        take_image()
         for _ in range(2):
-            shop.stop()
-            subprocess.run(f"find {shop.data_dir} -mindepth 1 -delete && cp -a {shop.folder}/image/. {shop.data_dir}", shell=True, check=True)
-            added = order(shop.start().wait_ready())
+            boot_image()
+            added = order(shop)
             output(shop, 0, "check")
             equal(ids_from("s17")[-1], added)
 
+
+def stock(node):
+    return {key: node.redis("HGETALL", key) if node.redis("TYPE", key) == "hash" else node.redis("GET", key)
+            for key in node.redis("KEYS", "stock:s17:*")}
+
+
+def owning():
+    with checks.case("a shop takes over what the office has put under its prefix, and the office mirrors its writes"):
+        office.redis("HSET", "stock:s17:shelf", "4711", 30)
+        follow({"office": office, "shop": shop}, PAGE, "Own a prefix")
+        equal(office.redis("HGET", "stock:s17:shelf", "4711"), b"42")
+
+    with checks.case("only the shop writes its prefix, and only what it can upload"):
+        for words in (("SET", "stock:s17:a", 1), ("RENAME", "sold", "stock:s17:a"), ("DEL", "stock:s17:shelf"), ("FLUSHDB",),
+                      ("EVAL", "return redis.call('incr', 'stock:s17:a')", 0)):
+            contains(refusal(office, *words), "NOPERM only the satellite s17 can write")
+        office.redis("SET", "stock:s170:a", 1)
+        contains(refusal(shop, "SET", "stock:s170:a", 2), "NOPERM")
+        contains(refusal(shop, "GET", "stock:s170:a"), "NOPERM")
+        for words in (("LPUSH", "stock:s17:a", 1), ("XADD", "stock:s17:a", "*", "a", 1), ("SET", "stock:s17:" + "k" * 250, 1),
+                      ("HEXPIRE", "stock:s17:shelf", 60, "FIELDS", 1, "4711")):
+            contains(refusal(shop, *words), "could not upload")
+        shop.redis("HSET", "stock:s17:photos", "shelf", "v" * MIB)
+        equal((shop.redis("WAIT", 1, 0), office.redis("HSTRLEN", "stock:s17:photos", "shelf")), (1, MIB))
+
+    with checks.case("changes survive an outage and a crash, and WAIT covers them"):
+        shop.redis("MSET", "stock:s17:a", 1, "stock:s17:b", 2)
+        equal(shop.redis("WAIT", 1, 0), 1)
+        equal(stock(office), stock(shop))
+        with office_down():
+            shop.redis("DEL", "stock:s17:a")
+            shop.redis("HINCRBY", "stock:s17:shelf", "4711", -1)
+            contains(output(shop, 0, "status"), "2 keys waiting")
+            shop.kill()
+            contains(output(shop.start().wait_ready(), 0, "status"), "not compared yet")
+        output(shop, 0, "check")
+        equal(stock(office), stock(shop))
+        equal(office.redis("HGET", "stock:s17:shelf", "4711"), b"41")
+
+
+def old_disk():
+    with checks.case("an old disk erases nothing, and doctor's advice brings back the office's copy"):
+        take_image()
+        shop.redis("SET", "stock:s17:newer", 1)
+        output(shop, 0, "check")
+        expected = stock(office)
+        boot_image()
+        contains(output(shop, 1, "check"), "older than the members' copy")
+        contains(output(shop, 1, "doctor"), "except the file named satellite")
+        shop.stop()
+        subprocess.run(f"find {shop.data_dir} -mindepth 1 ! -name satellite -delete", shell=True, check=True)
+        output(shop.start().wait_ready(), 0, "check")
+        equal((stock(office), stock(shop)), (expected, expected))
+
+    with checks.case("with --keep-data, an old disk wins"):
+        boot_image()
+        output(office, 0, "satellites", "remove", "s17", "--yes")
+        output(shop, 0, "join", "--keep-data", office.satellite_invitation("shops", "--name", "s17"))
+        output(shop, 0, "check")
+        equal((stock(office), office.redis("EXISTS", "stock:s17:newer")), (stock(shop), 0))
+
+
+def take_image():
+    shop.stop()
+    shutil.rmtree(shop.folder / "image", ignore_errors=True)
+    shutil.copytree(shop.data_dir, shop.folder / "image")
+    shop.start().wait_ready()
+
+
+def boot_image():
+    shop.stop()
+    subprocess.run(f"find {shop.data_dir} -mindepth 1 -delete && cp -a {shop.folder}/image/. {shop.data_dir}", shell=True, check=True)
+    shop.start().wait_ready()
+
+
+def accidents():
     with checks.case("after a restore, the office gets what the backup lacks, also from a newer satellite"):
         office.cli("backup", "create", office.folder / "backup", check=True)
         output(newer.start().wait_ready(), 0, "join", office.satellite_invitation("shops", "--name", "s18"))
         in_backup = ids_from("s17")
+        shop.redis("DEL", "stock:s17:b")
+        newer.redis("SET", "stock:s18:a", 1)
         delivered = {host: order(host) for host in (shop, newer)}
         for host in delivered:
             output(host, 0, "check")
@@ -144,21 +218,25 @@ def accidents():
         equal(ids_from("s18"), [delivered[newer], waiting])
         output(shop, 0, "check", "--within", "2m")
         equal(ids_from("s17"), [*in_backup, delivered[shop]])
+        equal((stock(office), office.redis("GET", "stock:s18:a")), (stock(shop), b"1"))
 
     with checks.case("remove shows the last known backlog and asks, and a new host takes over the name"):
+        expected = stock(shop)
         shop.stop()
         contains(output(office, 2, "satellites", "remove", "s17"), "last uploaded", "backlog of 0 entries", "--yes")
         follow({"office": office, "new-shop": spare}, PAGE, "Replace a shop's host")
         added = order(spare)
         output(spare, 0, "check")
-        equal(ids_from("s17")[-1], added)
+        equal((ids_from("s17")[-1], stock(spare), stock(office)), (added, expected, expected))
 
     with checks.case("a satellite leaves only after it has uploaded its backlog"):
         with office_down():
             last = order(spare)
-            contains(output(spare, 1, "cluster", "leave", "--yes", "--timeout", "1s"), "has not left", "1 entry")
+            spare.redis("SET", "stock:s17:last", 1)
+            contains(output(spare, 1, "cluster", "leave", "--yes", "--timeout", "1s"), "has not left", "1 entry and 1 key")
         follow({"shop": spare}, PAGE, "Retire a shop")
         equal((ids_from("s17")[-1], listed("s17")["state"]), (last, "removed"))
+        equal(office.redis("DEL", "stock:s17:last"), 1)
         contains(refusal(spare, "XADD", "orders", "*", "item", 1), "has left")
 
 
@@ -166,5 +244,15 @@ with Cluster(count=1) as cluster:
     office, shop, newer, spare = cluster.nodes[0], cluster.add("shop"), cluster.add("newer"), cluster.add("spare")
     checks.nodes = [office, shop]
     sending()
+    owning()
+    old_disk()
     accidents()
+
+with Cluster(count=1) as cluster, checks.case("on the head-office page, prices flow down, and orders and stock flow up"):
+    office, shop, other = cluster.nodes[0], cluster.add("shop"), cluster.add("other")
+    checks.nodes = [office, shop]
+    follow({"office": office, "shop-1": shop}, "head-office.md", "Add a shop as a satellite")
+    equal((len(ids_from("s17")), office.redis("HGET", "stock:s17:shelf", "4711")), (1, b"10"))
+    output(other.start().wait_ready(), 0, "join", office.satellite_invitation("shops", "--name", "s18"))
+    equal(other.redis("KEYS", "*"), [b"price:4711"])
 checks.end()

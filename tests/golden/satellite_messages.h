@@ -3,6 +3,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "core/key.h"
 #include "core/range.h"
@@ -30,7 +31,8 @@ inline std::map<std::string, wire::SatelliteAnswer> satellite_answers() {
                 .local_databases = 0b1000'0000'0000'0010,
                 .send = {"alarms", "orders"},
                 .keep_ms = 5000,
-                .bytes_per_day = 2'000'000},
+                .bytes_per_day = 2'000'000,
+                .write = {"stock:s17:"}},
       .conflict_rules = {{core::begin_of_user_keys("price:", 2),
                           {core::ConflictRule::Kind::prefer, {core::NodeId{7}, core::NodeId{8}}}}},
       .addresses = {"office.example:7381", "10.0.0.2:7381"}};
@@ -43,6 +45,11 @@ inline std::map<std::string, wire::SatelliteAnswer> satellite_answers() {
             .upstream_name = "office",
             .process = 99,
             .secret = core::Bytes(satellite::secret_bytes, 's')}}};
+}
+
+inline std::vector<satellite::KeyRows> key_rows() {
+  return {{core::encode_key("stock:s17:a"), crdt::Type::string, 9000, "12"},
+          {core::encode_key("stock:s17:b"), crdt::Type::hash, 0, "", 5, {{"red", "2"}}, {"blue"}}};
 }
 
 inline std::map<std::string, satellite::Request> satellite_requests() {
@@ -63,7 +70,12 @@ inline std::map<std::string, satellite::Request> satellite_requests() {
           {"resume", satellite::Resume{}},
           {"upload",
            satellite::Upload{.streams = {{1, 17, {{{2000, 3}, crdt::entry_payload({}, fields)}}}},
-                             .left = {.entries = 4}}},
+                             .keys = key_rows(),
+                             .number = 33,
+                             .left = {.entries = 4, .keys = 6}}},
+          {"check_rows",
+           satellite::CheckRows{
+               core::range_of_prefix("stock:s17:"), {21, 22}, core::Hlc::from_ms(2000), 3000}},
           {"leave", satellite::Leave{}}};
 }
 
@@ -82,15 +94,27 @@ inline std::map<std::string, satellite::Reply> satellite_replies() {
       {"fetched",
        {now, watermarks, satellite::Fetched{3, {value}, {deleted}, {core::encode_key("price:3")}}}},
       {"changed",
-       {now, {}, satellite::Changed{301, {value, deleted}, 0b10, true, {{now, core::NodeId{7}}}}}},
+       {now,
+        {},
+        satellite::Changed{301, {value, deleted}, 0b10, true, {{now, core::NodeId{7}}}, 0b1}}},
       {"declined", {now, {}, satellite::Declined{satellite::Declined::Reason::frozen}}},
       {"resumed",
-       {now, {}, satellite::Resumed{{{}, {{2000, 3}, 17}}, true, core::Hlc::from_ms(2500)}}},
+       {now, {}, satellite::Resumed{{{}, {{2000, 3}, 17}}, true, core::Hlc::from_ms(2500), 32}}},
+      {"checked",
+       {now,
+        {},
+        satellite::Checked{core::encode_key("stock:s17:c"),
+                           0b10,
+                           {{core::encode_key("stock:s17:a"), 23}},
+                           key_rows(),
+                           "office"}}},
       {"uploaded",
        {now,
         {},
         satellite::Uploaded{.refused_streams = 0b10,
-                            .problem = satellite::Uploaded::Problem::unusable_key}}}};
+                            .problem = satellite::Uploaded::Problem::unusable_key,
+                            .keys = {{0, true, 0}, {1, false, 4}},
+                            .is_old_copy = true}}}};
 }
 
 }

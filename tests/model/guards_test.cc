@@ -64,6 +64,8 @@ const std::set<Guard> not_told{
     Guard::absent_compared, Guard::shares_replaced,
     // See tests/unit/node/uploads_test.cc.
     Guard::upload_synced, Guard::old_upload_first, Guard::receipt_waits, Guard::position_known,
+    Guard::download_complete, Guard::old_disk_stops, Guard::overwrites_compared,
+    Guard::sizes_compared,
     // See past_test.cc.
     Guard::row_of_delete, Guard::row_of_late_loser, Guard::row_of_dead_arrival, Guard::row_of_swept,
     Guard::row_of_ended, Guard::row_of_purged_ttl, Guard::trace_of_base, Guard::past_shares_joined,

@@ -16,7 +16,7 @@ OF_THE_WORLD = re.compile(  # Forbidden names that need none of the other header
     r"\b(now|s?rand|getenv)\(|\b(thread_local|throw|catch|double|float|co_(await|yield|return))\b")
 # Scores of sorted sets are doubles. These files only add, scale and compare them, which IEEE 754 defines exactly.
 WITH_SCORES = re.compile(
-    r"src/(crdt/(element|share|tally)|history/(query|undo_item|undo_key)|replica/write/(collection|rewrite))\.(cc|h)$")
+    r"src/satellite/rows\.cc|src/(crdt/(element|share|tally)|history/(query|undo_item|undo_key)|replica/write/(collection|rewrite))\.(cc|h)$")
 EVERYWHERE = re.compile(r"\busing namespace\b(?!.*literals)|\bnew[ (]|\bdelete \w")
 
 

@@ -138,6 +138,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.ledger = facts.bytes(ports::Meta::history);
   persisted.satellite = facts.bytes(ports::Meta::satellite);
   persisted.uploads = facts.bytes(ports::Meta::uploads);
+  persisted.upload_number = facts.number(ports::Meta::upload_number);
   persisted.tree = facts.bytes(ports::Meta::tree);
   persisted.leaves = facts.take(store.read_leaves());
   persisted.live_records = core::decode_by_space(facts.bytes(ports::Meta::live_records));

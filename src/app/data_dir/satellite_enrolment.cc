@@ -31,7 +31,8 @@ core::Result<SatelliteEnrolment> decode_enrolment(core::BytesView bytes) {
                                .configured = node::decode_meta_number(fields[7]),
                                .host_name = fields[4],
                                .spare_address = fields[5],
-                               .is_new = !fields[6].empty()};
+                               .is_new = !fields[6].empty(),
+                               .keeps_data = fields[6] == "keep"};
   if (!fields[0].empty())
     enrolment.next_key = STARLING_TRY(identity::NodeKey::from_stored(fields[0]));
   if (!fields[1].empty()) enrolment.key = STARLING_TRY(identity::NodeKey::from_stored(fields[1]));
@@ -83,8 +84,14 @@ core::Result<store::StorePart> part_to_keep(const ports::Store& store, Past past
   return part;
 }
 
+core::Result<satellite::UploadState> read_uploads(const ports::Store& store) {
+  const auto stored = STARLING_TRY(store.read_meta(ports::Meta::uploads));
+  return satellite::UploadState::decode(stored.value_or(""));
+}
+
 // The new enrolment may be for another scope or cluster, whose stamps say nothing about the old.
-core::Result<void> forget_earlier_upstreams(ports::Store& store, core::BytesView saved) {
+core::Result<void> forget_earlier_upstreams(ports::Store& store, core::BytesView saved,
+                                            bool keeps_data) {
   auto state = satellite::SavedState::decode(saved);
   state.horizon = state.latest_join = {};
   if (state.scope) {
@@ -92,9 +99,9 @@ core::Result<void> forget_earlier_upstreams(ports::Store& store, core::BytesView
     scope.version = {};
     state.scope = std::make_shared<const satellite::Scope>(std::move(scope));
   }
-  auto uploads = satellite::UploadState::decode(
-      STARLING_TRY(store.read_meta(ports::Meta::uploads)).value_or(""));
+  auto uploads = STARLING_TRY(read_uploads(store));
   uploads.has_left = false;
+  if (keeps_data) uploads.rows.ownership = satellite::RowsState::Ownership::claiming;
   return write_meta(
       store, {{ports::Meta::satellite, state.encode()}, {ports::Meta::uploads, uploads.encode()}});
 }
@@ -142,12 +149,22 @@ core::Result<void> write_enrolment(const std::string& data_dir,
           {stored(enrolment.next_key), stored(enrolment.key),
            enrolment.answer ? wire::encode_satellite_answer(*enrolment.answer) : core::Bytes{},
            core::little_endian(enrolment.invitation), enrolment.host_name, enrolment.spare_address,
-           enrolment.is_new ? "new" : "", core::little_endian(enrolment.configured)}));
+           !enrolment.is_new      ? ""
+           : enrolment.keeps_data ? "keep"
+                                  : "new",
+           core::little_endian(enrolment.configured)}));
 }
 
 void discard_enrolment(const std::string& data_dir) {
   std::error_code error;
   std::filesystem::remove(enrolment_path(data_dir), error);
+}
+
+core::Result<void> stop_uploading_rows(ports::Store& store) {
+  auto uploads = STARLING_TRY(read_uploads(store));
+  if (uploads.rows.prefixes.empty()) return {};
+  uploads.rows.ownership = satellite::RowsState::Ownership::damaged;
+  return write_meta(store, {{ports::Meta::uploads, uploads.encode()}});
 }
 
 core::Result<void> convert_store(std::unique_ptr<store::RocksStore>& store,
@@ -204,7 +221,7 @@ core::Result<bool> prepare_satellite(ports::Store& store, const config::Settings
   }
 
   if (std::exchange(enrolment.is_new, false)) {
-    STARLING_TRY(forget_earlier_upstreams(store, saved));
+    STARLING_TRY(forget_earlier_upstreams(store, saved, enrolment.keeps_data));
     STARLING_TRY(write_enrolment(data_dir, enrolment));
   }
   STARLING_TRY(forget_ending_id(store, data_dir));

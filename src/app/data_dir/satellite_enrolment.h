@@ -31,7 +31,8 @@ struct SatelliteEnrolment {
   // An address that has worked, although the grant does not list it. It is tried last, so that a
   // mistake in a scope's addresses can be corrected at the office.
   std::string spare_address{};
-  bool is_new = false;  // The store may still be a member's, or that of an earlier enrolment.
+  bool is_new = false;      // The store may still be a member's, or that of an earlier enrolment.
+  bool keeps_data = false;  // With `is_new`: this disk's write prefixes replace the members'.
 };
 
 // Empty if there is no file.
@@ -40,6 +41,9 @@ core::Result<void> write_enrolment(const std::string& data_dir,
                                    const SatelliteEnrolment& enrolment);
 // For a member whose disk was copied: the copies must not share the key of a failed enrolment.
 void discard_enrolment(const std::string& data_dir);
+
+// After a salvage. The keys that a satellite has lost would otherwise be deleted on the members.
+core::Result<void> stop_uploading_rows(ports::Store& store);
 
 // Runs before the node exists, and replaces the store of a host that has just enrolled for the
 // first time. A member that has left keeps the records of its scope, and nothing else. After a

@@ -236,6 +236,7 @@ void UpstreamService::join(const node::OnReply& answer,
         "that, pass --keep-data; otherwise, stop it, and empty its data directory"});
   }
   enrol(invitation, answer);
+  if (attempt_) attempt_->keeps_data = keeps_data;
 }
 
 // The members have dropped its admission, or the one that it has tried lags.
@@ -348,7 +349,8 @@ void UpstreamService::on_enrolled(const wire::SatelliteAnswer& granted,
                           .invitation = attempt_->invitation.id(),
                           .configured = configured ? configured->id() : 0,
                           .host_name = parts_.settings.name,
-                          .is_new = true};
+                          .is_new = true,
+                          .keeps_data = attempt_->keeps_data};
   note_address(next, address);
   const auto text = fmt::format("this node has enrolled as satellite {} of scope {}",
                                 granted.grant.name, granted.grant.scope.name);

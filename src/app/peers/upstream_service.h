@@ -63,6 +63,7 @@ class UpstreamService {
     core::Instant began_at{};
     std::size_t failures = 0;
     bool is_ending = false;  // The enrolment is being stored, or the process is restarting.
+    bool keeps_data = false;
     Caller caller{};
   };
   using Saved = std::move_only_function<void(const core::Result<void>&)>;

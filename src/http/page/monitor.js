@@ -491,7 +491,8 @@ function say(first, monitor) {
 }
 
 function uploads_fact(uploads) {
-  const waiting = uploads.age_ms === null ? "nothing waiting" : `${shown(uploads.entries)} entries, the oldest from ${ago(uploads.age_ms)}`;
+  const waiting = uploads.age_ms === null ? uploads.comparing ? "keys not compared yet" : "nothing waiting"
+    : `${shown(uploads.entries)} entries and ${shown(uploads.keys)} keys, the oldest from ${ago(uploads.age_ms)}`;
   return ["Uploads", waiting, escaped(text(uploads.problem) ?? "")];
 }
 

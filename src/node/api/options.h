@@ -94,6 +94,7 @@ struct Persisted : replica::Persisted {
   core::Bytes purge_progress{};
   core::Bytes satellite{};  // See Meta::satellite.
   core::Bytes uploads{};    // See Meta::uploads.
+  std::uint64_t upload_number = 0;
 };
 
 // Numbers are stored as 8 little-endian bytes. Any other length reads as zero.

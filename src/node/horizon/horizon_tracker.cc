@@ -138,7 +138,7 @@ bool HorizonTracker::has_use_of_its_own() const {
   if (!storage_.is_loaded() || options_.is_satellite) return false;
   // Only what is durable lets the store purge, and lets the next start be current.
   if (durable_completeness_ < storage_.stability.must_be_complete_to()) return true;
-  if (is_spreading()) return true;
+  if (is_spreading() || clock_.instant() < wanted_until_) return true;
   // Until a joiner's records have spread, satellites cannot remove what is already purged here.
   const bool is_spread_open = storage_.stability.spread_up_to() < storage_.stability.completeness();
   if (is_spread_open && shared_.change_log.has_topics()) return true;

@@ -11,6 +11,7 @@
 // for the horizon, so an idle cluster writes nothing.
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -52,6 +53,9 @@ class HorizonTracker {
   void on_compared_all(core::Hlc horizon, std::uint64_t roster_hash) {
     comparison_ = {horizon, roster_hash};
   }
+
+  // A satellite waits for completeness, so that has a use for the next few seconds.
+  void want_completeness() { wanted_until_ = clock_.instant() + std::chrono::seconds{15}; }
 
   // `is_resting`: see node/replication/rest.h.
   void end_turn(bool is_resting = false);
@@ -133,6 +137,7 @@ class HorizonTracker {
   bool is_persisting_ = false;
   bool has_found_copy_ = false;
   stability::Settling settling_;
+  core::Instant wanted_until_{};
   core::Cut saved_at_;
   std::uint64_t saved_roster_hash_ = 0;    // The saved progress is void under any other roster.
   std::optional<core::Hlc> next_horizon_;  // Written, but not durable yet.

@@ -16,6 +16,17 @@ void OwnCalls::write(std::vector<core::Bytes> keys, bool needs_space, Body body,
       std::move(done));
 }
 
+void OwnCalls::scan(core::Range range, std::size_t records,
+                    std::function<void(std::optional<Scanned>)> done) {
+  const auto answer = [this, done = std::move(done)](LocalReply reply) {
+    auto* const scanned = std::get_if<Scanned>(&reply);
+    ended_.emplace_back([done, result = scanned
+                                            ? std::optional{std::move(*scanned)}
+                                            : std::nullopt]() mutable { done(std::move(result)); });
+  };
+  calls_.on_scan({{.answer = answer, .is_of_node = true}, std::move(range), records});
+}
+
 void OwnCalls::run(CallTerms terms, std::vector<core::Bytes> keys, Body body, Done done) {
   LocalCall call;
   static_cast<CallTerms&>(call) = terms;
@@ -26,6 +37,9 @@ void OwnCalls::run(CallTerms terms, std::vector<core::Bytes> keys, Body body, Do
   };
   call.reply_to.is_of_node = true;
   call.reply_to.answer = [this, done = std::move(done)](const LocalReply& reply) {
+    const auto* const answer = std::get_if<Answer>(&reply);
+    if (answer != nullptr && answer->written != core::Hlc{})
+      log_.note_upload(answer->written_after.value(), answer->written);
     const auto* const refused = std::get_if<Refused>(&reply);
     ended_.emplace_back(
         std::bind_front(done, refused ? std::optional{refused->why} : std::nullopt));
@@ -35,7 +49,7 @@ void OwnCalls::run(CallTerms terms, std::vector<core::Bytes> keys, Body body, Do
 
 bool OwnCalls::resume() {
   if (ended_.empty()) return false;
-  for (; !ended_.empty(); ended_.pop_front()) ended_.front()();
+  for (const auto& continuation : std::exchange(ended_, {})) continuation();
   return true;
 }
 

@@ -8,8 +8,12 @@ namespace starling::node {
 
 SatelliteLinks::SatelliteLinks(Shared& shared, const ReadinessTracker& readiness,
                                ClockGuard& clock_guard, LocalCalls& calls,
+                               RowChecker::AwaitCompleteness await_completeness,
                                const Persisted& persisted, core::Prng prng)
-    : shared_{shared}, readiness_{readiness}, clock_guard_{clock_guard}, calls_{calls} {
+    : shared_{shared},
+      readiness_{readiness},
+      clock_guard_{clock_guard},
+      calls_{calls, shared.change_log} {
   if (shared.options.is_satellite) {
     mirror_.emplace(shared.replica, shared.clock, host_, persisted.satellite, prng,
                     mirror_callbacks());
@@ -19,6 +23,7 @@ SatelliteLinks::SatelliteLinks(Shared& shared, const ReadinessTracker& readiness
     upstream_.emplace(shared.replica, shared.clock, host_, shared.change_log,
                       shared.options.repair_bytes_per_second, upstream_callbacks());
     receiver_.emplace(shared, calls_, upstream_callbacks());
+    checker_.emplace(shared, calls_, upstream_callbacks(), std::move(await_completeness));
   }
 }
 
@@ -52,7 +57,8 @@ satellite::Mirror::Callbacks SatelliteLinks::mirror_callbacks() {
                                        .has_date = true,
                                        .has_source = watermarks.vouched_ms != 0});
               },
-          .on_dropped = [this](const core::Bytes& key) { shared_.key_changes.on_dropped(key); }};
+          .on_dropped = [this](const core::Bytes& key) { shared_.key_changes.on_dropped(key); },
+          .on_polled = [this](std::uint16_t overwritten) { uploader_->on_polled(overwritten); }};
 }
 
 std::optional<satellite::Declined::Reason> SatelliteLinks::refusal() const {
@@ -82,6 +88,7 @@ void SatelliteLinks::on_link_up(SatelliteLinkUp event) {
   } else {
     upstream_->on_link_up(event.link, event.scope);
     receiver_->on_link_up(event);
+    checker_->on_link_up(event);
   }
 }
 
@@ -92,6 +99,7 @@ void SatelliteLinks::on_link_down(satellite::LinkId link) {
   } else {
     upstream_->on_link_down(link);
     receiver_->on_link_down(link);
+    checker_->on_link_down(link);
   }
 }
 
@@ -103,6 +111,8 @@ void SatelliteLinks::on_message(satellite::LinkId link, satellite::Message messa
   }
   if (auto* const request = std::get_if<satellite::Request>(&message); request && upstream_) {
     if (lane_of(*request) == download) return upstream_->on_request(link, std::move(*request));
+    if (auto* const check = std::get_if<satellite::CheckRows>(request))
+      return checker_->on_request(link, std::move(*check));
     return receiver_->on_request(link, std::move(*request));
   }
   drop(link, "it sent a message of the wrong direction");
@@ -116,17 +126,22 @@ void SatelliteLinks::drop(satellite::LinkId link, std::string reason) {
 
 void SatelliteLinks::end_turn() {
   mirror_ ? mirror_->end_turn() : upstream_->end_turn();
-  // Most calls find their records in memory, so the next step can follow in the same turn.
+  // Most calls find their records in memory, so the next step can follow in the same turn. But a
+  // listing has thousands of steps, for which the other satellites and the clients must not wait.
+  constexpr int steps_per_turn = 16;
   calls_.resume();
-  do {
+  for (int step = 1;; ++step) {
     mirror_ ? uploader_->end_turn() : receiver_->end_turn();
-  } while (calls_.resume());
+    if (checker_) checker_->end_turn();
+    if (step == steps_per_turn || !calls_.resume()) return;
+  }
 }
 
 std::optional<core::Instant> SatelliteLinks::next_deadline() const {
   if (calls_.has_ended_some()) return shared_.clock.next_turn();
   auto earliest = mirror_ ? mirror_->next_deadline() : upstream_->next_deadline();
   core::keep_earlier(earliest, mirror_ ? uploader_->next_deadline() : receiver_->next_deadline());
+  if (checker_) core::keep_earlier(earliest, checker_->next_deadline());
   return earliest;
 }
 

@@ -13,6 +13,7 @@
 #include "node/inspect/diff_host.h"
 #include "node/roster/readiness_tracker.h"
 #include "node/satellites/own_calls.h"
+#include "node/satellites/row_checker.h"
 #include "node/satellites/upload_receiver.h"
 #include "node/satellites/uploader.h"
 #include "satellite/mirror.h"
@@ -24,7 +25,8 @@ class SatelliteLinks {
  public:
   // The references outlive this.
   SatelliteLinks(Shared& shared, const ReadinessTracker& readiness, ClockGuard& clock_guard,
-                 LocalCalls& calls, const Persisted& persisted, core::Prng prng);
+                 LocalCalls& calls, RowChecker::AwaitCompleteness await_completeness,
+                 const Persisted& persisted, core::Prng prng);
 
   void on_link_up(SatelliteLinkUp event);
   void on_link_down(satellite::LinkId link);
@@ -63,6 +65,7 @@ class SatelliteLinks {
   // On a member.
   std::optional<satellite::Upstream> upstream_;
   std::optional<UploadReceiver> receiver_;
+  std::optional<RowChecker> checker_;
   // On a satellite.
   std::optional<satellite::Mirror> mirror_;
   std::optional<Uploader> uploader_;

@@ -6,8 +6,10 @@
 #include <vector>
 
 #include "core/guards.h"
+#include "node/satellites/row_access.h"
 #include "replica/write/stream.h"
 #include "satellite/limits.h"
+#include "satellite/rows.h"
 
 namespace starling::node {
 namespace {
@@ -17,6 +19,8 @@ using satellite::Uploaded;
 
 // A member looks this often whether the entries of a receipt have arrived.
 constexpr std::chrono::milliseconds receipt_pause{250};
+// For each unit of work_of(). One satellite then gets at most about a tenth of this thread.
+constexpr std::chrono::microseconds pause_per_entry{200};
 
 bool is_valid(const satellite::UploadedEntry& entry) {
   const auto fields = crdt::fields_of(entry.payload);
@@ -29,9 +33,18 @@ std::size_t entries_in(const Upload& upload) {
   return count;
 }
 
+std::size_t rows_in(const Upload& upload) {
+  std::size_t count = 0;
+  for (const auto& rows : upload.keys) count += satellite::rows_in(rows);
+  return count;
+}
+
 bool is_valid(const satellite::Scope& scope, const Upload& upload) {
-  if (upload.streams.empty() || entries_in(upload) > satellite::limits::upload_entries_max)
-    return false;
+  const auto most = std::max(entries_in(upload), rows_in(upload));
+  if (most == 0 || most > satellite::limits::upload_entries_max) return false;
+  for (const auto& rows : upload.keys) {
+    if (!satellite::is_valid(scope, rows)) return false;
+  }
   return std::ranges::all_of(upload.streams, [&](const satellite::StreamEntries& part) {
     if (part.stream >= scope.send.size() || part.entries.empty()) return false;
     return std::ranges::all_of(part.entries, [](const auto& entry) { return is_valid(entry); });
@@ -40,7 +53,8 @@ bool is_valid(const satellite::Scope& scope, const Upload& upload) {
 
 // What the scope's rate counts.
 std::size_t charged_bytes_of(const Upload& upload) {
-  auto bytes = entries_in(upload) * satellite::limits::charged_bytes_per_entry;
+  auto bytes = (entries_in(upload) + rows_in(upload)) * satellite::limits::charged_bytes_per_entry;
+  for (const auto& rows : upload.keys) bytes += satellite::bytes_of(rows);
   for (const auto& part : upload.streams) {
     for (const auto& entry : part.entries) bytes += entry.payload.size();
   }
@@ -51,7 +65,8 @@ std::size_t charged_bytes_of(const Upload& upload) {
 std::size_t work_of(const satellite::Request& request) {
   constexpr auto per_call = satellite::limits::entries_per_call;
   const auto* const upload = std::get_if<Upload>(&request);
-  return upload == nullptr ? per_call : entries_in(*upload) + per_call * upload->streams.size();
+  if (upload == nullptr) return per_call;
+  return entries_in(*upload) + rows_in(*upload) + per_call * (upload->streams.size() + 1);
 }
 
 Uploaded::Problem problem_of(Refusal refusal) {
@@ -87,8 +102,19 @@ bool append_entries(RecordAccess& records, core::BytesView key, const std::strin
   return true;
 }
 
-void write_receipt(RecordAccess& records, const satellite::Sender& sender,
-                   const satellite::Receipt& receipt) {
+// A higher number may have arrived from another member since the link began.
+std::uint64_t stored_number(RecordAccess& records, const satellite::Sender& sender) {
+  const auto* const record = records.get(satellite::Receipt::key_of(sender.name));
+  return record == nullptr ? 0 : satellite::Receipt::decode(record->value).number;
+}
+
+// An upload without keys has a number, too. Otherwise its receipt could replace a higher one that
+// this member has yet to receive.
+void write_receipt(RecordAccess& records, const satellite::Sender& sender, const Upload& upload,
+                   satellite::Receipt receipt) {
+  const auto highest = core::Hlc::from_ms(records.now_ms() + satellite::limits::number_lead_ms_max);
+  receipt.number = std::max(stored_number(records, sender), std::min(upload.number, highest.value));
+  receipt.left = upload.left;
   const auto ttl_ms = sender.receipt_ttl_ms;
   records.put(satellite::Receipt::key_of(sender.name), receipt.encode(),
               ttl_ms == 0 ? 0 : records.now_ms() + ttl_ms);
@@ -112,7 +138,7 @@ std::shared_ptr<UploadReceiver::Account> UploadReceiver::account_of(const std::s
   if (now >= accounts_reviewed_at_ + std::chrono::hours{1}) {
     accounts_reviewed_at_ = now;
     std::erase_if(accounts_, [now](const auto& one) {
-      auto& [bytes, allowance, is_busy] = *one.second;
+      auto& [bytes, allowance, is_busy, rested_at] = *one.second;
       return one.second.use_count() == 1 && allowance.when(bytes, now) <= now;
     });
   }
@@ -144,7 +170,7 @@ void UploadReceiver::on_request(satellite::LinkId id, satellite::Request request
     return callbacks_.drop(id, "it sent an invalid upload");
 
   if (const auto bytes = upload ? charged_bytes_of(*upload) : 0;
-      bytes > 2 * satellite::limits::upload_bytes) {
+      bytes > 4 * satellite::limits::upload_bytes) {
     if (large_bytes_ + bytes > satellite::limits::large_uploads_bytes_max)
       return send(link, Uploaded{.refused_streams = 0xFFFF, .problem = Uploaded::Problem::busy});
     large_bytes_ += link.large_bytes = bytes;
@@ -179,8 +205,10 @@ void UploadReceiver::serve(const LinkPointer& link) {
   auto& account = *link->account;
   if (account.is_busy && core::holds(core::Guard::old_upload_first))
     return enqueue(*link, now + satellite::limits::busy_pause);
+  if (now < account.rested_at) return enqueue(*link, account.rested_at);
   const auto* const upload = std::get_if<Upload>(&*link->request);
   link->outcome = {};
+  link->has_written = false;
   if (upload != nullptr) {
     const auto bytes = charged_bytes_of(*upload);
     if (!account.allowance.take(bytes, now))
@@ -189,8 +217,12 @@ void UploadReceiver::serve(const LinkPointer& link) {
       link->outcome.problem = Uploaded::Problem::rate;
   }
   account.is_busy = true;
-  entries_in_progress_ += work_of(*link->request);
-  upload != nullptr ? store(link, 0) : resume(link);
+  const auto work = work_of(*link->request);
+  entries_in_progress_ += work;
+  // A client that waits for each small upload is not slowed down.
+  if (work > 16 * satellite::limits::entries_per_call)
+    account.rested_at = now + pause_per_entry * static_cast<std::int64_t>(work);
+  upload != nullptr ? store(link) : resume(link);
 }
 
 void UploadReceiver::finish(const LinkPointer& link, std::optional<satellite::Reply::Body> reply) {
@@ -205,11 +237,7 @@ void UploadReceiver::finish(const LinkPointer& link, std::optional<satellite::Re
     if (is_up(*link)) send(*link, std::move(reply));
   };
   // A full disk may never finish a sync, and the satellite should try another member.
-  const auto* const upload = std::get_if<Upload>(&*link->request);
-  const auto is_refused = [&](const satellite::StreamEntries& part) {
-    return (link->outcome.refused_streams >> part.stream & 1) != 0;
-  };
-  if (upload != nullptr && std::ranges::all_of(upload->streams, is_refused)) return answer();
+  if (std::holds_alternative<Upload>(*link->request) && !link->has_written) return answer();
   shared_.out.after_synced(std::move(answer));
 }
 
@@ -251,52 +279,98 @@ void UploadReceiver::resume(const LinkPointer& link) {
     if (is_foreign && has_hidden_entries && waited < satellite::limits::order_timeout)
       return finish(link, std::nullopt);
 
-    satellite::Resumed resumed{.is_in_doubt = !has_entries};
+    satellite::Resumed resumed{
+        .is_in_doubt = !has_entries,
+        .number = std::max<std::uint64_t>(receipt.number, link->sender.is_name_reused)};
     for (const auto& key : link->scope->streams()) {
-      const auto position = receipt.positions.find(key);
-      resumed.positions.push_back(position == receipt.positions.end() ? satellite::StreamPosition{}
-                                                                      : position->second);
+      const auto stream = receipt.streams.find(key);
+      resumed.positions.push_back(stream == receipt.streams.end() ? satellite::StreamPosition{}
+                                                                  : stream->second.position);
     }
-    if (!has_entries) resumed.only_up_to = heard.bound_of(written->origin);
-    // The receipts that this member writes vouch for all their positions.
-    link->receipt = has_entries ? receipt : satellite::Receipt{};
+    link->receipt = receipt;
+    if (!has_entries) {
+      resumed.only_up_to = heard.bound_of(written->origin);
+      // The receipts that this member writes vouch for all their positions.
+      std::erase_if(link->receipt->streams,
+                    [&](const auto& one) { return one.second.stored_at > resumed.only_up_to; });
+    }
     finish(link, std::move(resumed));
   });
 }
 
 // ---- storing ------------------------------------------------------------------------------------
 
-void UploadReceiver::store(const LinkPointer& link, std::size_t part) {
+void UploadReceiver::note(Link& link, std::optional<Refusal> refusal) {
+  link.has_written |= !refusal;
+  if (refusal) link.outcome.problem = std::max(link.outcome.problem, problem_of(*refusal));
+}
+
+// The number comes first, so the members never have rows without it.
+void UploadReceiver::store(const LinkPointer& link) {
   const auto& upload = std::get<Upload>(*link->request);
-  if (part == upload.streams.size() || !is_up(*link)) return finish(link, link->outcome);
-  store_entries(link, part);
+  if (upload.keys.empty()) return store_entries(link, 0);
+  const auto is_old = std::make_shared<bool>();
+  const auto write = [link, &upload, is_old](RecordAccess& records) {
+    *is_old = upload.number <= stored_number(records, link->sender) &&
+              core::holds(core::Guard::old_disk_stops);
+    if (!*is_old) write_receipt(records, link->sender, upload, *link->receipt);
+  };
+  calls_.write({satellite::Receipt::key_of(link->sender.name)}, true, write,
+               [this, link, is_old](std::optional<Refusal> refusal) {
+                 note(*link, refusal);
+                 auto& outcome = link->outcome;
+                 if (refusal) outcome.problem = std::max(outcome.problem, Uploaded::Problem::busy);
+                 outcome.is_old_copy = !refusal && *is_old;
+                 store_entries(link, 0);
+               });
 }
 
 void UploadReceiver::store_entries(const LinkPointer& link, std::size_t part) {
   const auto& upload = std::get<Upload>(*link->request);
+  if (part == upload.streams.size() || !is_up(*link)) return store_rows(link);
   const auto& entries = upload.streams[part];
   const auto key = core::encode_key(link->scope->send[entries.stream], link->scope->database);
-  auto receipt = *link->receipt;
-  receipt.left = upload.left;
-  receipt.positions[key] = entries.end();
-
-  const auto is_stored = std::make_shared<bool>();
-  const auto write = [link, &entries, key, receipt, is_stored](RecordAccess& records) {
-    *is_stored = append_entries(records, key, link->sender.name, entries.entries);
-    if (*is_stored) write_receipt(records, link->sender, receipt);
+  const auto receipt = std::make_shared<std::optional<satellite::Receipt>>();
+  const auto write = [link, &upload, &entries, key, receipt](RecordAccess& records) {
+    receipt->reset();
+    if (!append_entries(records, key, link->sender.name, entries.entries)) return;
+    const auto newest = records.collection(key).entry().of(crdt::Type::stream).newest;
+    receipt->emplace(*link->receipt).streams[key] = {entries.end(), newest.hlc};
+    write_receipt(records, link->sender, upload, **receipt);
   };
   calls_.write({key, satellite::Receipt::key_of(link->sender.name)}, true, write,
-               [this, link, part, &entries, receipt, is_stored](std::optional<Refusal> refusal) {
-                 if (!refusal && *is_stored) {
-                   link->receipt = receipt;
-                 } else {
-                   auto& [refused_streams, problem] = link->outcome;
-                   refused_streams |= static_cast<std::uint16_t>(1U << entries.stream);
-                   problem = std::max(
-                       problem, refusal ? problem_of(*refusal) : Uploaded::Problem::unusable_key);
-                 }
-                 store(link, part + 1);
+               [this, link, part, &entries, receipt](std::optional<Refusal> refusal) {
+                 // A key of another type is reported as a corrupt one is.
+                 if (!refusal && !*receipt) refusal = Refusal::corrupt;
+                 note(*link, refusal);
+                 if (refusal)
+                   link->outcome.refused_streams |=
+                       static_cast<std::uint16_t>(1U << entries.stream);
+                 if (!refusal) link->receipt = *receipt;
+                 store_entries(link, part + 1);
                });
+}
+
+// The calls run concurrently, so that their records are read from the disk together.
+void UploadReceiver::store_rows(const LinkPointer& link) {
+  const auto& keys = std::get<Upload>(*link->request).keys;
+  const auto& outcome = link->outcome;
+  if (keys.empty() || !is_up(*link) || outcome.is_old_copy || outcome.refuses_all())
+    return finish(link, outcome);
+  const auto running = std::make_shared<std::size_t>(keys.size());
+  for (std::uint16_t index = 0; index < keys.size(); ++index) {
+    const auto& rows = keys[index];
+    const auto size = std::make_shared<std::optional<std::uint64_t>>();
+    const auto write = [link, &rows, size](RecordAccess& records) {
+      *size = write_rows(records, rows);
+    };
+    calls_.write({rows.key}, true, write, [=, this, &rows](std::optional<Refusal> refusal) {
+      note(*link, refusal);
+      if (refusal || size->value_or(rows.size) != rows.size)
+        link->outcome.keys.push_back({index, refusal.has_value(), size->value_or(0)});
+      if (--*running == 0) finish(link, link->outcome);
+    });
+  }
 }
 
 }

@@ -1,6 +1,6 @@
 #pragma once
 // A member's side of uploads. It checks each one against the satellite's scope, and writes it under
-// this member's own stamps, as it would for a client. The receipt goes into the same call.
+// this member's own stamps, as it would for a client. A stream's call also writes the receipt.
 //
 //   request ──▶ queued ──its turn, and the scope's rate──▶ calls ──▶ sync ──▶ reply
 //                  ▲                                         │
@@ -44,7 +44,8 @@ class UploadReceiver {
   struct Account {
     std::uint64_t bytes_per_day;
     pacing::TokenBucket allowance;
-    bool is_busy = false;  // The calls of a request are running.
+    bool is_busy = false;       // The calls of a request are running.
+    core::Instant rested_at{};  // After a large upload, the next one waits until then.
   };
 
   // Its running calls keep it alive after the link has ended.
@@ -59,6 +60,7 @@ class UploadReceiver {
     core::Instant asked_at{};
     std::size_t large_bytes = 0;  // Its share of `large_bytes_`.
     satellite::Uploaded outcome{};
+    bool has_written = false;  // For the open upload.
   };
   using LinkPointer = std::shared_ptr<Link>;
 
@@ -71,9 +73,12 @@ class UploadReceiver {
   void send(Link& link, satellite::Reply::Body reply);
 
   void resume(const LinkPointer& link);
-  // Stores the parts of the open upload from this one on.
-  void store(const LinkPointer& link, std::size_t part);
+  // These three store the open upload, one after the other.
+  void store(const LinkPointer& link);
   void store_entries(const LinkPointer& link, std::size_t part);
+  void store_rows(const LinkPointer& link);
+  // One of their calls has ended.
+  static void note(Link& link, std::optional<Refusal> refusal);
 
   Shared& shared_;
   const replica::Clock& clock_ = shared_.clock;

@@ -1,7 +1,5 @@
 #include "node/satellites/uploader.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
 #include <ranges>
 #include <utility>
@@ -25,6 +23,9 @@ Uploader::Uploader(Shared& shared, OwnCalls& calls, satellite::Mirror& mirror,
       mirror_{mirror},
       state_{satellite::UploadState::decode(persisted.uploads)},
       outboxes_{shared, calls, state_, prng.fork("streams")},
+      prefixes_{
+          shared,           calls, mirror, state_, persisted.upload_number, [this] { save(); },
+          prng.fork("rows")},
       refusals_{{satellite::limits::refused_pause_least, satellite::limits::refused_pause_most},
                 prng.fork("refusals")},
       switches_{{satellite::limits::switch_pause_least, satellite::limits::switch_pause_most},
@@ -34,9 +35,11 @@ Uploader::Uploader(Shared& shared, OwnCalls& calls, satellite::Mirror& mirror,
 }
 
 void Uploader::on_stored(std::span<const ports::Change> changes) {
-  if (state_.streams.empty()) return;
+  if (!has_uploads()) return;
   for (const auto& change : changes) {
-    if (change.is_write() && !change.is_stubbing) outboxes_.on_stored(change);
+    if (!change.is_write() || change.is_stubbing) continue;
+    outboxes_.on_stored(change);
+    prefixes_.on_stored(change);
   }
 }
 
@@ -53,7 +56,8 @@ bool Uploader::is_save_due() const {
 }
 
 void Uploader::on_stopping() {
-  if (unsaved_since_) save();
+  state_.rows.unsent_since = prefixes_.known_oldest();
+  if (has_uploads()) save();
 }
 
 // ---- the scope ----------------------------------------------------------------------------------
@@ -64,6 +68,7 @@ bool Uploader::is_in_scope(const core::Bytes& stream) const {
 
 void Uploader::follow_scope() {
   if (followed_ != mirror_.scope()) scope_streams_ = (followed_ = mirror_.scope())->streams();
+  prefixes_.follow_scope(!is_making_way());
   for (const auto& key : scope_streams_) {
     // The members' own entries must not be sent back to them.
     if (state_.streams.contains(key) || mirror_.is_erasing(key) || is_making_way()) continue;
@@ -80,14 +85,15 @@ void Uploader::follow_scope() {
 
 bool Uploader::make_way_for_clock() {
   makes_way_until_ = clock_.instant() + satellite::limits::make_way_for;
-  return state_.streams.empty() && !mirror_.status().is_erasing;
+  return !has_uploads() && !mirror_.status().is_erasing;
 }
 
 void Uploader::erase_if_delivered() {
   mirror_.hurry();  // Each reply brings the upstream's time.
   const auto& writer = shared_.replica.writer;
   if (!has_delivered_all() || link_->stage != Stage::idle || outboxes_.is_working()) return;
-  if (state_.streams.empty() || !writer.has_stored_up_to(writer.last_stamp())) return;
+  if (!has_uploads() || !writer.has_stored_up_to(writer.last_stamp())) return;
+  prefixes_.erase_all();
   while (!state_.streams.empty()) {
     const auto key = state_.streams.begin()->first;
     mirror_.erase_keys(key);
@@ -97,17 +103,20 @@ void Uploader::erase_if_delivered() {
 }
 
 Access Uploader::access_to(core::Space database, core::BytesView user_key) const {
-  if (user_key.size() > satellite::limits::prefix_bytes_max) return Access::none;
-  const auto key = core::encode_key(user_key, database);
-  if (!state_.streams.contains(key)) return is_in_scope(key) ? Access::preparing : Access::none;
-  if (!is_in_scope(key)) return Access::retired;
-  return is_closed() ? Access::closed : Access::outbox;
+  // No stream or prefix is longer than that.
+  const auto key =
+      core::encode_key(user_key.substr(0, satellite::limits::prefix_bytes_max + 1), database);
+  auto access = is_in_scope(key) ? Access::preparing : prefixes_.access_to(key);
+  if (state_.streams.contains(key)) access = is_in_scope(key) ? Access::outbox : Access::retired;
+  const bool is_writable = access == Access::outbox || access == Access::owned;
+  return is_writable && is_closed() ? Access::closed : access;
 }
 
 // ---- the link -----------------------------------------------------------------------------------
 
 void Uploader::on_link_up(const SatelliteLinkUp& event) {
   link_.emplace(event.link, event.scope, event.scope->streams(), event.has_other_upstreams);
+  prefixes_.on_link_up(event.link, event.scope);
   follow_scope();
   if (!event.scope->has_uploads() || state_.name == event.sender.name) return;
   // This disk is a copy of another satellite's, or has been given a new name.
@@ -117,7 +126,9 @@ void Uploader::on_link_up(const SatelliteLinkUp& event) {
 }
 
 void Uploader::on_link_down(satellite::LinkId id) {
-  if (link_ && link_->id == id) link_.reset();
+  if (!link_ || link_->id != id) return;
+  link_.reset();
+  prefixes_.on_link_down();
 }
 
 std::function<bool()> Uploader::while_linked() const {
@@ -134,6 +145,8 @@ void Uploader::on_reply(satellite::LinkId id, satellite::Reply reply) {
   const auto* const uploaded = std::get_if<satellite::Uploaded>(&reply.body);
   if (uploaded != nullptr && link.stage == Stage::uploading)
     return on_uploaded(link, *uploaded, reply.hlc);
+  auto* const checked = std::get_if<satellite::Checked>(&reply.body);
+  if (checked != nullptr && prefixes_.on_checked(std::move(*checked))) return;
   mirror_.drop_link(satellite::LinkProblem::protocol);
 }
 
@@ -144,6 +157,7 @@ void Uploader::end_turn() {
     follow_scope();
     if (is_making_way()) erase_if_delivered();
     outboxes_.end_turn(mirror_.scope()->keep_ms);
+    prefixes_.end_turn();
     if (link_) advance(*link_);
     if (is_save_due()) save();
   }
@@ -156,14 +170,17 @@ std::optional<core::Instant> Uploader::next_deadline() const {
   for (const auto& wait : waits_) core::keep_earlier(earliest, wait.call.deadline);
   if (storage_.lifecycle() != replica::Lifecycle::serving || !mirror_.scope()) return earliest;
   core::keep_earlier(earliest, outboxes_.next_deadline());
+  core::keep_earlier(earliest, prefixes_.next_deadline());
   if (link_ && link_->stage == Stage::idle) core::keep_earlier(earliest, next_upload_at(*link_));
   return earliest ? std::optional{std::max(*earliest, clock_.next_turn())} : std::nullopt;
 }
 
 std::optional<core::Instant> Uploader::next_upload_at(const Link& link) const {
-  const auto due = outboxes_.next_entries_at(link.streams);
+  auto due = outboxes_.next_entries_at(link.streams);
+  core::keep_earlier(due, prefixes_.next_rows_at());
   if (!due) return std::nullopt;
-  const bool is_awaited = !waits_.empty() || leave_by_ || is_making_way();
+  const bool is_awaited =
+      !waits_.empty() || leave_by_ || is_making_way() || prefixes_.are_rows_awaited();
   return std::max({*due, link.paused_until, is_awaited ? core::Instant{} : link.next_upload_at});
 }
 
@@ -192,6 +209,7 @@ void Uploader::advance(Link& link) {
 
 void Uploader::on_resumed(Link& link, satellite::Resumed resumed, core::Hlc upstream_time) {
   link.stage = Stage::rewinding;
+  prefixes_.on_resumed(resumed.number, upstream_time);
   outboxes_.resume(link.streams, std::move(resumed), upstream_time, while_linked(),
                    [this](bool has_succeeded) {
                      if (!has_succeeded)
@@ -209,21 +227,32 @@ void Uploader::begin_upload(Link& link) {
       link.problem == satellite::Uploaded::Problem::rate
           ? std::min(satellite::limits::upload_bytes, link.scope->bytes_per_day / 86'400)
           : satellite::limits::upload_bytes;
-  outboxes_.read(link.streams, bytes, while_linked(), [this, &link](Outboxes::Batch batch) {
-    const auto now = clock_.instant();
-    link.next_upload_at = batch.has_more ? now : now + satellite::limits::upload_pause;
-    if (batch.streams.empty()) {
-      link.stage = Stage::idle;
-      if (!batch.has_more) link.paused_until = now + satellite::limits::busy_pause;
-      return;
-    }
-    // After a power cut, the upstream's position would name an entry that this disk has lost.
-    auto step = [this, is_linked = while_linked(),
-                 upload = satellite::Upload{std::move(batch.streams)}]() mutable {
-      if (is_linked()) send(*link_, std::move(upload));
-    };
-    core::holds(core::Guard::upload_synced) ? shared_.out.after_synced(std::move(step)) : step();
-  });
+  outboxes_.read(
+      link.streams, bytes, while_linked(), [this, &link, bytes](Outboxes::Batch entries) {
+        const auto share = entries.streams.empty() ? bytes : bytes / 2;
+        prefixes_.read(share, [this, &link, entries = std::move(entries)](auto rows) mutable {
+          on_read(link, std::move(entries), std::move(rows));
+        });
+      });
+}
+
+void Uploader::on_read(Link& link, Outboxes::Batch entries, WritePrefixes::Batch rows) {
+  const auto now = clock_.instant();
+  const bool has_more = entries.has_more || rows.has_more;
+  link.next_upload_at = has_more ? now : now + satellite::limits::upload_pause;
+  if (entries.streams.empty() && rows.keys.empty()) {
+    link.stage = Stage::idle;
+    link.next_upload_at = now;
+    if (!has_more) link.paused_until = now + satellite::limits::busy_pause;
+    return;
+  }
+  // After a power cut, the members would have a position and a number that this disk has lost.
+  auto step = [this, is_linked = while_linked(),
+               upload = satellite::Upload{std::move(entries.streams), std::move(rows.keys),
+                                          prefixes_.number()}]() mutable {
+    if (is_linked()) send(*link_, std::move(upload));
+  };
+  core::holds(core::Guard::upload_synced) ? shared_.out.after_synced(std::move(step)) : step();
 }
 
 void Uploader::send(Link& link, satellite::Upload upload) {
@@ -233,7 +262,10 @@ void Uploader::send(Link& link, satellite::Upload upload) {
     link.sent.emplace_back(part.stream, part.end());
     entries += part.entries.size();
   }
-  upload.left.entries = std::max(outboxes_.backlog(), entries) - entries;
+  const auto all = backlog();
+  upload.left = {all.entries - std::min(all.entries, entries),
+                 all.keys - std::min<std::uint64_t>(all.keys, upload.keys.size())};
+  prefixes_.on_sending();
   link.stage = Stage::uploading;
   shared_.out.immediately(SendOnSatelliteLink{link.id, std::move(upload)});
 }
@@ -254,6 +286,7 @@ void Uploader::on_uploaded(Link& link, const satellite::Uploaded& uploaded,
     uploaded_at_ = clock_.instant();
     if (!unsaved_since_) unsaved_since_ = clock_.instant();
   }
+  if (prefixes_.on_uploaded(uploaded)) uploaded_at_ = clock_.instant();
   if (uploaded.refuses_all()) return on_all_refused(link);
   refusals_.reset();
   switches_.reset();
@@ -262,6 +295,7 @@ void Uploader::on_uploaded(Link& link, const satellite::Uploaded& uploaded,
 
 void Uploader::retry_now() {
   outboxes_.retry_now();
+  prefixes_.retry_now();
   if (link_) link_->paused_until = std::min(link_->paused_until, link_->next_upload_at);
 }
 
@@ -279,9 +313,9 @@ void Uploader::on_all_refused(Link& link) {
 void Uploader::on_wait(LocalWait wait) {
   if (waits_.size() >= limits::waits_max) return shared_.refuse(wait.reply_to, Refusal::overloaded);
   // No other host will ever hold this satellite's writes, so waiting would not change the answer.
-  if (state_.streams.empty()) return shared_.answer(wait.reply_to, Holders{0});
-  // A pool of connections may have used another one for the write.
-  wait.written = shared_.replica.writer.last_stamp();
+  if (!has_uploads()) return shared_.answer(wait.reply_to, Holders{0});
+  // The write may have used another connection of a pool, or preceded a restart.
+  wait.written = std::max(shared_.replica.writer.last_stamp(), clock_.hlc());
   waits_.push_back({std::move(wait), ++last_wait_});
   shared_.out.after_written([this, number = last_wait_] {
     const auto found = std::ranges::find(waits_, number, &Wait::number);
@@ -295,9 +329,11 @@ void Uploader::on_cancel(ClientId client) {
 }
 
 void Uploader::review_waits() {
-  std::erase_if(waits_, [this](const Wait& wait) {
+  if (waits_.empty()) return;
+  std::erase_if(waits_, [this, unsent = prefixes_.oldest()](const Wait& wait) {
     const auto& [reply_to, written, peers, deadline] = wait.call;
-    const bool is_held = wait.is_stored && outboxes_.has_delivered(written);
+    const bool is_held =
+        wait.is_stored && outboxes_.has_delivered(written) && (!unsent || *unsent > written);
     const bool is_late = deadline && clock_.instant() >= *deadline;
     // There is only one upstream, so a wait for more ends with it.
     if (!is_held && !is_late && peers > 0) return false;
@@ -311,7 +347,7 @@ void Uploader::review_waits() {
 bool Uploader::is_confirmed() const { return link_ && link_->stage >= Stage::idle; }
 
 bool Uploader::has_delivered_all() const {
-  return is_confirmed() && outboxes_.has_delivered(core::Hlc{UINT64_MAX});
+  return is_confirmed() && outboxes_.has_delivered(core::Hlc{UINT64_MAX}) && prefixes_.is_settled();
 }
 
 void Uploader::on_leave(const LocalLeave& leave) {
@@ -347,10 +383,12 @@ LeaveStatus Uploader::leave_status() const {
             .text = "this satellite has uploaded everything, but no member has removed it yet"};
   }
   if (!leave_by_ && !has_leave_failed_) return {};
-  const auto entries = outboxes_.backlog();
-  const auto left =
-      fmt::format("its backlog has {} {}{}", entries, entries == 1 ? "entry" : "entries",
-                  is_confirmed() ? "" : ", and no upstream has confirmed that");
+  auto left = "its backlog has " + satellite::text_of(backlog());
+  if (!is_confirmed()) {
+    left += ", and no upstream has confirmed that";
+  } else if (backlog().is_empty()) {
+    left = "its write prefixes do not match the upstream's yet";
+  }
   if (leave_by_) return {.state = LeaveState::handing_over, .text = "uploading: " + left};
   return {.state = LeaveState::failed, .text = "this satellite has not left: " + left};
 }
@@ -358,33 +396,29 @@ LeaveStatus Uploader::leave_status() const {
 // ---- status -------------------------------------------------------------------------------------
 
 std::optional<UploadStatus> Uploader::status() const {
-  if (state_.streams.empty() && scope_streams_.empty()) return std::nullopt;
+  if (!has_uploads() && !(followed_ && followed_->has_uploads())) return std::nullopt;
   UploadStatus status{.streams = outboxes_.status(),
-                      .backlog = {.entries = outboxes_.backlog()},
-                      .is_confirmed = is_confirmed(),
+                      .backlog = backlog(),
+                      .is_confirmed = is_confirmed() && prefixes_.is_confirmed(),
                       .entries_sent = entries_sent_,
                       .missing_entries = outboxes_.missing_entries()};
   for (const auto& stream : status.streams) status.age = std::max(status.age, stream.age);
   if (uploaded_at_) status.last_upload_ago = clock_.instant() - *uploaded_at_;
 
-  // The most serious problem comes last.
   using enum UploadStatus::Problem;
-  const auto report = [&](UploadStatus::Problem problem, core::BytesView key) {
-    if (problem < status.problem) return;
-    status.problem = problem;
-    status.key = core::decode_key(key).value_or("");
-  };
-  if (link_ && status.backlog.entries > 0)
-    report(static_cast<UploadStatus::Problem>(link_->problem), {});
-  if (const auto* const key = link_ ? outboxes_.refused() : nullptr) report(unusable_key, *key);
+  if (link_ && !status.backlog.is_empty())
+    status.note(static_cast<UploadStatus::Problem>(link_->problem));
+  if (const auto* const key = link_ ? outboxes_.refused() : nullptr)
+    status.note(unusable_key, *key);
   for (const auto& key : std::views::keys(state_.streams)) {
     if (!is_in_scope(key)) {
-      if (outboxes_.backlog_of(key) > 0) report(retired, key);
+      if (outboxes_.backlog_of(key) > 0) status.note(retired, key);
     } else if (link_ && !std::ranges::contains(link_->streams, key)) {
-      report(not_granted, key);
+      status.note(not_granted, key);
     }
   }
-  if (state_.has_left) report(left, {});
+  if (followed_) prefixes_.report(status);
+  if (state_.has_left) status.note(left);
   return status;
 }
 

@@ -16,6 +16,7 @@
 #include "node/context/shared.h"
 #include "node/satellites/outboxes.h"
 #include "node/satellites/own_calls.h"
+#include "node/satellites/write_prefixes.h"
 #include "pacing/backoff.h"
 #include "satellite/mirror.h"
 #include "satellite/upload_state.h"
@@ -33,6 +34,7 @@ class Uploader {
   // These two ignore an unknown link.
   void on_link_down(satellite::LinkId id);
   void on_reply(satellite::LinkId id, satellite::Reply reply);
+  void on_polled(std::uint16_t overwritten) { prefixes_.on_polled(overwritten); }
 
   // An upstream counts as one holder, once it has the uploaded writes of all clients so far.
   void on_wait(LocalWait wait);
@@ -42,6 +44,8 @@ class Uploader {
   void on_stopping();
   // An operator may have removed the cause of a refusal.
   void retry_now();
+  // `starling node adopt`: see WritePrefixes::stop_waiting.
+  bool adopt() { return prefixes_.stop_waiting(); }
   // The node is about to set aside what it has written while its clock was far ahead. For the next
   // few seconds, this hurries the uploads, and erases their keys once all are delivered. Returns
   // whether none is left.
@@ -53,7 +57,7 @@ class Uploader {
   // For a key that is neither mirrored nor local.
   satellite::Access access_to(core::Space database, core::BytesView user_key) const;
   // Whether it would upload anything to a cluster that has nothing of it.
-  bool has_own_data() const { return !outboxes_.are_empty(); }
+  bool has_own_data() const { return !outboxes_.are_empty() || !state_.rows.prefixes.empty(); }
   // None if the satellite has nothing that is uploaded.
   std::optional<satellite::UploadStatus> status() const;
   // Never `removed`: only the refusal of the next link shows that.
@@ -98,10 +102,13 @@ class Uploader {
   void advance(Link& link);
   void on_resumed(Link& link, satellite::Resumed resumed, core::Hlc upstream_time);
   void begin_upload(Link& link);
+  void on_read(Link& link, Outboxes::Batch entries, WritePrefixes::Batch rows);
   void send(Link& link, satellite::Upload upload);
   void on_uploaded(Link& link, const satellite::Uploaded& uploaded, core::Hlc upstream_time);
   void on_all_refused(Link& link);
 
+  bool has_uploads() const { return !state_.streams.empty() || prefixes_.has_prefixes(); }
+  satellite::Backlog backlog() const { return {outboxes_.backlog(), prefixes_.backlog()}; }
   bool is_confirmed() const;
   bool has_delivered_all() const;
   bool is_closed() const { return state_.has_left || leave_by_.has_value(); }
@@ -117,6 +124,7 @@ class Uploader {
   satellite::UploadState state_;
   std::optional<core::Instant> unsaved_since_;  // Set while `state_` has unsaved deliveries.
   Outboxes outboxes_;
+  WritePrefixes prefixes_;
   Outboxes::Keys scope_streams_;  // Of the mirror's scope.
   std::shared_ptr<const satellite::Scope> followed_;
   std::optional<Link> link_;

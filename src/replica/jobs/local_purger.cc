@@ -25,7 +25,11 @@ std::optional<core::Instant> LocalPurger::next_deadline() const {
 
 void LocalPurger::begin_step() {
   const auto now_ms = clock_.hlc().ms();
-  const auto bound = core::Hlc::from_ms(now_ms - std::min(now_ms, limits::local_purge_delay_ms));
+  auto bound = core::Hlc::from_ms(now_ms - std::min(now_ms, limits::local_purge_delay_ms));
+  // The clock may yet go back to the newest stamp. A purged key would then look deleted, and the
+  // members would delete it, too.
+  if (!storage_.own_keys.prefixes.empty() && !clock_.is_confirmed())
+    bound = std::min(bound, storage_.index.largest_hlc());
   storage_.local_horizon = std::max(storage_.local_horizon, bound);
   next_step_at_ = core::Instant::max();
   // After a suspend, the open batch may hold a TTL below the bound. Both phases must list it.

@@ -29,6 +29,7 @@ enum class Refusal : std::uint8_t {
   left,               // It has done so.
   forgotten,          // It has handed over at its last shutdown, and was forgotten afterwards.
   out_of_scope,       // This node is a satellite, and the key is not one of its own.
+  not_uploadable,     // The key is under a write prefix, but the write would not fit into a row.
 };
 
 enum class Lifecycle : std::uint8_t { starting, serving, renewing, stopping };

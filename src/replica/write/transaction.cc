@@ -483,6 +483,11 @@ void Transaction::keep_max_ttl(core::BytesView key, core::RecordHead& head) {
   }
 }
 
+// A mirrored record with a local stamp would hide the members' one.
+void Transaction::check_own_key(core::BytesView key, const core::Record& record) {
+  if (const auto why = storage_.own_keys.refusal_of(key, record)) refuse(*why);
+}
+
 const core::Record* Transaction::change(Slot& slot, How how, core::Record&& after,
                                         Presence presence) {
   const auto& key = slot.pin.key();
@@ -491,9 +496,7 @@ const core::Record* Transaction::change(Slot& slot, How how, core::Record&& afte
   std::erase_if(emptied_, [&](const core::Range& one) { return one.contains(key); });
   const auto is_own = [](How one) { return one == How::written || one == How::amended; };
   if (is_own(how) && !is_own(slot.how)) own_.push_back(&slot);
-  // The commands check this, too. A mirrored record with a local stamp would hide the members' one.
-  if (storage_.options.is_satellite && is_own(how) && !storage_.own_keys.contains(key))
-    refuse(Refusal::out_of_scope);
+  if (storage_.options.is_satellite && is_own(how)) check_own_key(key, after);
   if (slot.how == How::unchanged && (core::is_element(key) || how == How::derived)) {
     ++elements_changed_;
     element_memory_ += memory_for(key) - memory_to_hold(key);
@@ -561,6 +564,7 @@ bool Transaction::set_written_expiry(core::BytesView key, std::uint64_t expiry_m
   if (slot == nullptr || slot->how != How::written) return false;
   slot->after.record.head.expiry_ms = expiry_ms;
   keep_max_ttl(key, slot->after.record.head);
+  if (storage_.options.is_satellite) check_own_key(key, slot->after.record);
   return true;
 }
 

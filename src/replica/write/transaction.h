@@ -226,6 +226,7 @@ class Transaction {
   const Slots& slots_by_key();
   // In a database with a max_ttl: shortens the TTL of the record.
   void keep_max_ttl(core::BytesView key, core::RecordHead& head);
+  void check_own_key(core::BytesView key, const core::Record& record);
   const core::Record* change(Slot& slot, How how, core::Record&& after,
                              ports::Presence presence = ports::Presence::found);
   RangeCache::Chunk* chunk_at(const Span& rest, core::Direction direction, bool needs_rows);

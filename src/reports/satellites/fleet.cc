@@ -82,6 +82,7 @@ std::string scopes_json(const policy::SatelliteDirectory& directory) {
                          .satellites = satellites[name]};
     for (const auto& prefix : scope.read) row.read.push_back({.prefix = prefix});
     for (const auto& stream : scope.send) row.send.push_back({.prefix = stream});
+    for (const auto& prefix : scope.write) row.write.push_back({.prefix = prefix});
     for (unsigned database = 0; database < core::databases; ++database) {
       if (scope.local_databases[database]) row.local_dbs.push_back(database);
     }
@@ -126,6 +127,7 @@ std::string satellites_json(const SatelliteView& view) {
     if (const auto upload = view.directory.last_upload_of(host)) {
       row.last_upload_ms = now_ms - std::min(now_ms, upload->time.ms());
       row.backlog_entries = upload->left.entries;
+      row.backlog_keys = upload->left.keys;
     }
     list.satellites.push_back(std::move(row));
   });

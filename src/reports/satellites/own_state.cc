@@ -223,6 +223,26 @@ UploadTrouble trouble_of(satellite::UploadStatus::Problem problem) {
       return {"the upstream is refusing writes", wait_for_member};
     case disk_full:
       return {"the upstream's disk is full", "free up space on that member"};
+    case unreadable:
+      return {"one of the keys cannot be read here, so the members keep their copy",
+              "starling status names the key; write it again, or delete it", true};
+    case member_lags:
+      return {"the write prefixes cannot be downloaded, because another member may have newer keys",
+              "starling status names that member; start it. Or, to do without its keys, run: "
+              "starling node adopt",
+              true};
+    case damaged:
+    case old_copy:
+      return {problem == damaged ? "the write prefixes are not uploaded, because the store was "
+                                   "damaged and may lack keys"
+                                 : "the write prefixes are not uploaded, because this disk is "
+                                   "older than the members' copy",
+              "WAIT fails until you decide. To take the members' copy, wait until no entries are "
+              "waiting, stop starlingd, and delete everything in data_dir except the file named "
+              "satellite; this also empties the local databases. To replace their copy, run "
+              "starling satellites remove NAME and starling satellites invite SCOPE --name NAME on "
+              "a member, and starling join --keep-data INVITATION here",
+              true};
     case not_granted:
       return {"the upstream has an older version of the scope, which lacks one of the uploads",
               "run starling satellites scopes set on a member again", true};
@@ -245,23 +265,32 @@ std::optional<std::int64_t> in_ms(std::optional<core::Duration> duration) {
 api::Uploads uploads_report(const satellite::UploadStatus& uploads) {
   const auto trouble = trouble_of(uploads.problem);
   api::Uploads report{.entries = uploads.backlog.entries,
+                      .keys = uploads.backlog.keys,
+                      .comparing = uploads.is_comparing,
                       .age_ms = in_ms(uploads.age),
                       .confirmed = uploads.is_confirmed,
                       .problem = trouble.cause,
                       .needs_operator = trouble.needs_operator,
                       .last_upload_ms = in_ms(uploads.last_upload_ago)};
   if (!uploads.key.empty()) report.problem_key = uploads.key;
+  if (!uploads.lagging.empty()) report.lagging_member = uploads.lagging;
   for (const auto& [key, entries, age] : uploads.streams)
     report.streams.push_back({key, entries, in_ms(age)});
   return report;
 }
 
+std::string backlog_text(const satellite::UploadStatus& uploads) {
+  if (!uploads.age)
+    return uploads.is_comparing ? "the write prefixes have yet to be compared"
+                                : "nothing is waiting";
+  const auto size =
+      uploads.backlog.is_empty() ? "changed keys" : satellite::text_of(uploads.backlog);
+  return fmt::format("the backlog has {}, the oldest from {} ago", size,
+                     node::span_text(core::ms_of(*uploads.age)));
+}
+
 Finding uploads_finding(const satellite::UploadStatus& uploads, bool is_linked) {
-  const auto backlog =
-      !uploads.age ? "nothing is waiting"
-                   : fmt::format("{} {} waiting, the oldest for {}", uploads.backlog.entries,
-                                 uploads.backlog.entries == 1 ? "entry is" : "entries are",
-                                 node::span_text(core::ms_of(*uploads.age)));
+  const auto backlog = backlog_text(uploads);
   const bool is_late = uploads.age >= stale_after;
   if (uploads.problem != satellite::UploadStatus::Problem::none) {
     const auto [cause, advice, needs_operator] = trouble_of(uploads.problem);
@@ -308,6 +337,7 @@ api::SatelliteStatus satellite_status(const node::Status& status,
   report.database = mirror.scope->database;
   report.read = mirror.scope->read;
   report.send = mirror.scope->send;
+  report.write = mirror.scope->write;
   for (core::Space database = 0; database < core::databases; ++database) {
     if (mirror.scope->local_databases[database]) report.local_databases.push_back(database);
   }

@@ -57,8 +57,9 @@ struct Lookup {
 Lookup look_up(std::span<const core::Bytes> words, const RespSettings& settings, const User* user,
                core::Space database, const Command* guess = nullptr);
 
-// The error with which a satellite refuses this command now; empty: it may run. `words` must have
-// the command's arity.
+// The error for a command that a satellite's scope forbids, on that satellite or on a member;
+// empty: it may run. Requires Service::has_scope_rules(), and that `words` have the command's
+// arity.
 std::string satellite_refusal(const World& world, const Command& command,
                               std::span<const core::Bytes> words, core::Space database);
 

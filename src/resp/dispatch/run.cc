@@ -169,7 +169,9 @@ ports::Want want_of(const Request& request) {
 
 bool run(Request& request, node::RecordAccess& records, Service& service, Reply& reply,
          const core::Bytes* key, PartBudget* budget) {
-  if (service.is_satellite && has_left_scope(request, service, reply)) return true;
+  if (service.has_scope_rules(request.command->has(flag_write)) &&
+      has_left_scope(request, service, reply))
+    return true;
   const auto before = reply.size();
   const auto messages = service.subscriptions.held();
   if (request.tracked_for.value != 0 && request.command->has(flag_readonly)) {

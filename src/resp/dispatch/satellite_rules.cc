@@ -1,4 +1,5 @@
-// What the clients of a satellite may do. These rules apply to every client, even to the operator.
+// What the clients of a satellite may do, and that those of a member do not write its keys. These
+// rules apply to every client, even to the operator.
 //
 // An application would believe a nil, and its library would answer READONLY by reconnecting. So a
 // key outside the scope gets NOPERM, and a key that has not been downloaded yet gets LOADING.
@@ -6,6 +7,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -27,9 +29,8 @@ using satellite::Access;
 // The subcommands of STARLING that work on a satellite. All others are refused, so a new one is
 // safe by default. Local keys reach the rescue list if the clock goes back by more than a day.
 constexpr std::string_view subcommands_of_satellites =
-    " ack arriving await backlog check diff diffnext forecast help history join leave metrics "
-    "monitor"
-    " rescue status stream tuning verify ";
+    " ack adopt arriving await backlog check diff diffnext forecast help history join leave"
+    " metrics monitor rescue status stream tuning verify ";
 
 // Continues "this host is a satellite".
 std::string_view advice_instead_of(std::string_view subcommand) {
@@ -45,7 +46,10 @@ std::string_view advice_instead_of(std::string_view subcommand) {
 class ScopeCheck {
  public:
   ScopeCheck(const World& world, std::span<const core::Bytes> words, core::Space database)
-      : world_{world}, scope_{world.scope()}, words_{words}, database_{database} {}
+      : world_{world},
+        scope_{is_member_ ? nullptr : world.scope()},
+        words_{words},
+        database_{database} {}
 
   // NOPERM comes before LOADING, because a retry would not help.
   std::string refusal_of(const Command& command) && {
@@ -80,6 +84,11 @@ class ScopeCheck {
         if (is_word(at, "store") || is_word(at, "storedist"))
           need_key(at + 1, KeyUse::write, database_);
       }
+    } else if (is_member_) {
+      for (core::Space database = 0; database < core::databases; ++database) {
+        if (name == "flushall" || (name == "flushdb" && database == database_))
+          need_unowned(database, std::nullopt);
+      }
     } else if (name == "scan") {
       need_listing(literal_prefix(pattern_of_scan()));
     } else if (name == "keys") {
@@ -97,8 +106,9 @@ class ScopeCheck {
 
   void need_key(std::size_t at, KeyUse use, core::Space database) {
     const auto& key = words_[at];
+    if (is_member_) return use == KeyUse::read ? void() : need_unowned(database, key);
     const auto access = world_.access_to(database, key);
-    if (access == Access::full) return;
+    if (access == Access::full || access == Access::owned) return;
     if (access == Access::no_scope || access == Access::preparing) {
       is_loading_ = true;
     } else if (use != KeyUse::read) {
@@ -108,6 +118,15 @@ class ScopeCheck {
     } else {
       is_loading_ |= access == Access::loading;
     }
+  }
+
+  // The satellite would undo the write.
+  void need_unowned(core::Space database, std::optional<core::BytesView> key) {
+    const auto writer = denial_.empty() ? world_.writer_of(database, key) : std::nullopt;
+    if (!writer) return;
+    const auto keys = key ? fmt::format("'{}'", key->substr(0, limits::denied_name_bytes_max))
+                          : fmt::format("some keys of database {}", database);
+    denial_ = fmt::format("NOPERM only the satellite {} can write {}", *writer, keys);
   }
 
   void need_write(core::BytesView key, Access access, core::Space database) {
@@ -128,10 +147,13 @@ class ScopeCheck {
   // A listing shows what the host holds, but a part of a prefix would look like all of it.
   void need_listing(core::BytesView prefix) {
     if (scope_ == nullptr) return void(is_loading_ = true);
-    is_loading_ = std::ranges::any_of(scope_->read, [&](const core::Bytes& read) {
-      const bool overlaps = read.starts_with(prefix) || prefix.starts_with(read);
-      return overlaps && world_.access_to(database_, read) == Access::loading;
-    });
+    const auto is_loading = [&](const core::Bytes& listed) {
+      if (!listed.starts_with(prefix) && !prefix.starts_with(listed)) return false;
+      const auto access = world_.access_to(database_, listed);
+      return access == Access::loading || access == Access::preparing;
+    };
+    is_loading_ = std::ranges::any_of(scope_->read, is_loading) ||
+                  std::ranges::any_of(scope_->write, is_loading);
   }
 
   // The node waits for the downloads by itself. But keys outside the scope would never arrive.
@@ -180,6 +202,7 @@ class ScopeCheck {
   }
 
   const World& world_;
+  const bool is_member_ = !world_.is_satellite();
   const satellite::Scope* const scope_;
   const std::span<const core::Bytes> words_;
   const core::Space database_;
@@ -195,7 +218,7 @@ class ScopeCheck {
                                                 std::span<const core::Bytes> words,
                                                 core::Space database) {
   constexpr std::string_view container = "starling|";
-  if (command.name.starts_with(container)) {
+  if (command.name.starts_with(container) && world.is_satellite()) {
     const auto subcommand = command.name.substr(container.size());
     if (!is_among(subcommands_of_satellites, subcommand))
       return fmt::format("ERR this host is a satellite{}", advice_instead_of(subcommand));

@@ -158,6 +158,10 @@ class Service {
   World& world;
   Administration& administration;
   bool is_satellite = world.is_satellite();  // Each command asks.
+  // Whether satellite_refusal() may refuse such a command.
+  bool has_scope_rules(bool is_write) const {
+    return is_satellite || (is_write && world.has_write_prefixes());
+  }
   // Gives an answer to the connection of the client, if it is still there.
   std::function<void(node::ClientId, std::uint64_t ticket, node::LocalReply)> on_reply;
   // Whether the client has closed its socket, even if that has not been read yet.

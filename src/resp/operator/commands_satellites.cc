@@ -13,9 +13,9 @@ namespace {
 
 constexpr auto satellites_usage =
     "ERR usage: STARLING SATELLITES LIST [scope], SCOPES, INVITATIONS, PROGRESS scope [position], "
-    "SETSCOPE scope [READ prefix]... [SEND stream]... [KEEP s] [RATE bytes] [DB n] [LOCALDB n]... "
-    "[UPSTREAM address]... [FORGETAFTER s], INVITE scope [NAME name] [SECONDS s | FOREVER], REVOKE "
-    "id, MOVE name scope, or REMOVE name [EXPEL]";
+    "SETSCOPE scope [READ prefix]... [SEND stream]... [WRITE prefix]... [KEEP s] [RATE bytes] [DB "
+    "n] [LOCALDB n]... [UPSTREAM address]... [FORGETAFTER s], INVITE scope [NAME name] [SECONDS s "
+    "| FOREVER], REVOKE id, MOVE name scope, or REMOVE name [EXPEL]";
 
 constexpr std::uint64_t satellite_seconds_max = 3650ULL * 24 * 60 * 60;
 
@@ -36,6 +36,8 @@ void read_scope_options(ArgumentReader& in, policy::ScopeDocument& scope) {
       scope.read.emplace_back(in.key());
     } else if (in.accept("send")) {
       scope.send.emplace_back(in.key());
+    } else if (in.accept("write")) {
+      scope.write.emplace_back(in.key());
     } else if (in.accept("keep")) {
       scope.keep_ms =
           1000 * in.number(0, satellite_seconds_max, "ERR entries can be kept for up to 3650 days");
@@ -126,8 +128,8 @@ Rows satellites_rows() {
            "0.5.0",
            "Manages the hosts that hold only some key prefixes. LIST [scope], SCOPES, INVITATIONS "
            "and PROGRESS scope [position] return JSON. SETSCOPE scope [READ prefix]... [SEND "
-           "stream]... [KEEP s] [RATE bytes] [DB n] "
-           "[LOCALDB n]... [UPSTREAM address]... [FORGETAFTER s], INVITE scope [NAME name] "
+           "stream]... [WRITE prefix]... [KEEP s] [RATE bytes] [DB n] [LOCALDB n]... [UPSTREAM "
+           "address]... [FORGETAFTER s], INVITE scope [NAME name] "
            "[SECONDS s | FOREVER], "
            "REVOKE id, MOVE name scope and REMOVE name [EXPEL] make changes.",
            starling_satellites}};

@@ -104,7 +104,7 @@ class CommandsOfScript final : public ScriptCommands {
 
   // As a denial, it stops the script.
   std::optional<std::string> scope_refusal(const Request& request) const {
-    if (!call_.service.is_satellite) return std::nullopt;
+    if (!call_.service.has_scope_rules(request.command->has(flag_write))) return std::nullopt;
     const auto refusal = satellite_refusal(call_.service.world, *request.command, request.arguments,
                                            request.database);
     if (refusal.empty()) return std::nullopt;

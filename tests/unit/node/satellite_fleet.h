@@ -108,6 +108,7 @@ inline void restart(FakeHost& host, const NodeOptions& options, testing::FakeSto
   persisted.roster = store.meta.at(ports::Meta::roster);
   persisted.satellite = store.meta[ports::Meta::satellite];
   persisted.uploads = store.meta[ports::Meta::uploads];
+  persisted.upload_number = timestamp(ports::Meta::upload_number).value;
   const auto now = host.now;
   std::destroy_at(&host);
   std::construct_at(&host, options, persisted);

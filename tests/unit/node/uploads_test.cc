@@ -189,7 +189,7 @@ TEST_CASE_FIXTURE(Shop, "WAIT returns when the upstream has the entry, without t
   order("2");
   SUBCASE("with a link") { CHECK(std::get<Holders>(wait_for_upstream(1s).value()).peers == 1); }
   SUBCASE("offline") {
-    disconnect();
+    restart_shop(shop.store);
     CHECK_FALSE(wait_for_upstream(1s));
     wait(1s);
     CHECK(std::get<Holders>(shop.reply_to(500).value()).peers == 0);

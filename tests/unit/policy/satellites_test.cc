@@ -181,6 +181,45 @@ TEST_CASE("neither a change nor a move takes a local database away") {
   CHECK_FALSE(office.directory.move("t1", "shops"));
 }
 
+TEST_CASE("a write prefix has one owner, and cannot be taken away") {
+  Member office;
+  const auto writing = [](std::vector<core::Bytes> write, std::vector<core::Bytes> send = {}) {
+    return ScopeDocument{.name = "tills",
+                         .addresses = {"office:7381"},
+                         .send = std::move(send),
+                         .write = std::move(write)};
+  };
+  auto tills = writing({"stock:{name}:"}, {"orders"});
+  office.write(office.directory.set_scope(tills));
+  CHECK_FALSE(check(writing({"stock:"})));
+  CHECK_FALSE(check(writing({"{name}:"})));
+  CHECK_FALSE(check(writing({"stock:{name}:"}, {"stock:all:log"})));
+  CHECK_FALSE(office.directory.set_scope(writing({"stock:{name}:"})));
+  CHECK_FALSE(office.directory.set_scope(writing({}, {"orders"})));
+  const auto fits_beside = [&](ScopeDocument other) {
+    other.name = "others";
+    return office.directory.set_scope(other).has_value();
+  };
+  CHECK(fits_beside(tills));
+  CHECK(fits_beside(scope_with({"stock:"})));
+  CHECK_FALSE(fits_beside(writing({"stock:north:{name}:"})));
+  CHECK_FALSE(fits_beside(writing({}, {"stock:all:log"})));
+  tills.forget_after_ms = 1000;
+  CHECK_FALSE(check(tills));
+
+  office.enrol(office.invite("t1", "tills"), 'a');
+  office.enrol(office.invite("s1"), 'b');
+  CHECK(office.directory.writer_of(0, "stock:t1:x") == "t1");
+  CHECK(office.directory.writer_of(0, std::nullopt) == "t1");
+  for (const auto* const key : {"stock:t1", "stock:t11:x", "stock:s1:x", "stock::x"})
+    CHECK_FALSE(office.directory.writer_of(0, key));
+  CHECK_FALSE(office.directory.writer_of(1, "stock:t1:x"));
+  office.remove("t1");
+  CHECK_FALSE(office.directory.writer_of(0, "stock:t1:x"));
+  office.enrol(office.invite("t1", "tills"), 'c');
+  CHECK(office.grant('c')->is_name_reused);
+}
+
 TEST_CASE("a grant has the satellite's name, and a version that rises with each change and move") {
   Member office;
   office.write(office.directory.set_scope(scope_with({"old:"}, "older")));

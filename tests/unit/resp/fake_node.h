@@ -40,6 +40,7 @@ class FakeNode final : public node::RecordAccess {
   std::uint64_t amount = 0;    // Of a refusal.
   node::Status status;
   // For a satellite, which also needs Service::is_satellite.
+  bool is_satellite = false;
   std::optional<satellite::Scope> scope;
   std::set<core::Bytes> loading_prefixes;
   reports::Daemon daemon;
@@ -156,6 +157,7 @@ class FakeWorld : public World, public Administration {
   std::optional<node::Ran> run(node::LocalCall& call) override;
   bool is_loading() const override { return node_.is_loading; }
   bool has_caught_up() const override { return node_.has_caught_up; }
+  bool is_satellite() const override { return node_.is_satellite; }
   const satellite::Scope* scope() const override { return node_.scope ? &*node_.scope : nullptr; }
   satellite::Access access_to(core::Space database, core::BytesView key) const override;
   core::Now now() const override;

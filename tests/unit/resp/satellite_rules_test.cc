@@ -14,7 +14,7 @@ const std::string loading = "-LOADING Redis is loading the dataset in memory\r\n
 // Its client is the operator, whom no ACL restricts.
 struct Shop : testing::FakeServer {
   Shop() : FakeServer{{}, Via::unix_socket} {
-    service.is_satellite = true;
+    service.is_satellite = node.is_satellite = true;
     node.scope = {.name = "shops", .read = {"price:", "to:s17:"}, .local_databases = 0b110};
     node.put_user("price:1", "99");
     node.writes = 0;
@@ -185,7 +185,7 @@ TEST_CASE("a satellite refuses the commands of members, and says what to run ins
     const std::vector<core::Bytes> words(5, "price:");
     const bool is_refused = !satellite_refusal(shop.world, command, words, 0).empty();
     const bool is_allowed = command.name == "starling|join" || command.name == "starling|rescue" ||
-                            command.name == "starling|leave";
+                            command.name == "starling|leave" || command.name == "starling|adopt";
     if (command.has(flag_operator)) CHECK(is_refused != is_allowed);
   }
   CHECK(shop.refusal("STARLING VERIFY 0").empty());

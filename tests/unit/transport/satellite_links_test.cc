@@ -380,6 +380,22 @@ TEST_CASE("an oversize frame or message, or a request out of turn, ends the conn
   CHECK(office.events.messages.size() <= 1);
 }
 
+TEST_CASE("each lane has an open request of its own, and a satellite can ask to be removed") {
+  net::EventLoop loop;
+  Office office{loop};
+  Host host;
+  office.admit(host);
+  Rogue rogue{loop, host, office.address()};
+  rogue.send(wire::encode_satellite_hello({}));
+  rogue.send(wire::encode_satellite_request(satellite::Poll{}));
+  rogue.send(wire::encode_satellite_request(satellite::CheckRows{core::range_of_prefix("s:")}));
+  rogue.send(wire::encode_satellite_request(satellite::Leave{}));
+  REQUIRE(run_until(loop, [&] { return rogue.is_closed; }));
+  CHECK(office.acceptor.counters().violations == 0);
+  CHECK(office.events.messages.size() == 2);
+  CHECK(office.left == std::vector<std::string>{"s17"});
+}
+
 TEST_CASE("keepalives hold a quiet link, and a silent satellite loses its own") {
   net::EventLoop loop;
   const SatelliteTimes quick{.greeting = 60s, .keepalive = 10ms, .silence = 500ms};

@@ -24,6 +24,13 @@ std::string instant_text(const std::string& stamp) {
 
 std::string warning_of(const api::Status& status) {
   const auto name = escaped(status.name);
+  if (status.satellite) {
+    return fmt::format(
+        "{} is waiting for the member {}, which may have newer keys under its write prefixes.\n"
+        "Adopting makes it download what its upstream has now. When that member returns, the\n"
+        "keys that only it had are deleted or overwritten.",
+        name, escaped(status.satellite->uploads->lagging_member.value_or("")));
+  }
   if (status.restored) {
     return name +
            " was restored from a backup. Adopting it declares all other members lost\n"
@@ -58,12 +65,13 @@ Outcome<Exit> run(const Adopt& command, Context context) {
   auto client = STARLING_TRY(Client::connect(context.access));
   const auto status = STARLING_TRY(call<api::Status>(client, {"STARLING", "STATUS"}));
   auto& output = context.output;
-  if (status.satellite) {
-    return failure("this host is a satellite, and only a member's data can be adopted",
+  const auto& satellite = status.satellite;
+  if (satellite && !(satellite->uploads && satellite->uploads->lagging_member)) {
+    return failure("this host is a satellite, and is not waiting for a member's data",
                    "starling doctor");
   }
   bool was_behind = false;
-  if (!status.current || status.restored || status.in_first_sync) {
+  if (satellite || !status.current || status.restored || status.in_first_sync) {
     output.note(warning_of(status));
     const auto meant =
         STARLING_TRY(agreed(command.has_yes, "This cannot be undone.", "starling node adopt"));
@@ -73,6 +81,9 @@ Outcome<Exit> run(const Adopt& command, Context context) {
   }
   if (output.is_json()) {
     output.line(api::dump({{"type", "adopt"}, {"name", status.name}, {"adopted", was_behind}}));
+  } else if (satellite) {
+    output.line(escaped(status.name) + " is downloading its write prefixes");
+    output.next("starling check");
   } else if (was_behind) {
     output.line(escaped(status.name) + " is now up to date: its data is treated as complete");
     output.next("starling check --all --within 30s");
@@ -96,6 +107,8 @@ adopt declares that this node holds all the remaining data. On a current node it
 
 On a node restored from a backup, adopt declares all other members lost and starts a new
 cluster.
+
+On a satellite that replaces another one, adopt ends the wait for a member that is offline.
 )"};
   auto& options = command.runs<Adopt>(run);
   command.add_yes(options.has_yes);

@@ -209,15 +209,20 @@ Outcome<Exit> run(const Invite& command, Context context) {
   return Exit::yes;
 }
 
-// Shows the progress of a satellite's first download until it ends.
-Outcome<api::Status> await_first_download(Context context) {
+std::optional<std::string> lagging_member(const api::Status& status) {
+  return status.satellite->uploads.and_then([](auto& uploads) { return uploads.lagging_member; });
+}
+
+// Shows the progress of a satellite's first download, until it ends or has to wait for a member.
+Outcome<api::Status> await_first_download(Context context, bool minds_lagging) {
   // A former member first copies the keys of its scope into a new store.
   auto status = STARLING_TRY(await_status(
       context.access, stalled_after, "this node did not become a satellite within 3 minutes",
       [](const api::Status& now) { return now.satellite.has_value(); }));
   const auto has_ended = [&](const api::Status& now) {
     if (now.satellite) status = now;
-    return status.satellite->is_in_sync() || status.satellite->needs_operator;
+    return status.satellite->is_in_sync() || status.satellite->needs_operator ||
+           (minds_lagging && lagging_member(status));
   };
   std::uint64_t stored = 0;
   auto stored_at = std::chrono::steady_clock::now();
@@ -228,7 +233,9 @@ Outcome<api::Status> await_first_download(Context context) {
     if (now >= stored_at + stalled_after) break;
     context.output.note("first download: " + escaped(status.satellite->why_not_in_sync));
   }
-  if (status.ready && !status.satellite->needs_operator) return status;
+  if ((status.ready && !status.satellite->needs_operator) ||
+      (minds_lagging && lagging_member(status)))
+    return status;
   return failure("this node is a satellite, but is not receiving data: " +
                      escaped(status.satellite->why_not_in_sync),
                  "starling doctor; the node keeps trying");
@@ -241,7 +248,18 @@ Outcome<Exit> join_as_satellite(const Join& command, Context context) {
   if (command.keeps_data) words.emplace_back("KEEPDATA");
   const auto reply = STARLING_TRY(ask_to_join(context, words));
   const bool is_changed = reply.code != api::Reason::already_member;
-  const auto status = STARLING_TRY(await_first_download(context));
+  auto status = STARLING_TRY(await_first_download(context, true));
+  if (const auto member = lagging_member(status)) {
+    context.output.note(fmt::format(
+        "The member {} is offline or behind, and may have newer keys under this satellite's write "
+        "prefixes.\n"
+        "The download begins when it is back. If you continue now, those keys are lost.",
+        escaped(*member)));
+    const auto is_meant = agreed(command.has_yes, "Continue?", "starling node adopt");
+    if (!STARLING_TRY(is_meant)) return Exit::no;
+    STARLING_TRY(ask(context.access, {"STARLING", "ADOPT", "YES"}));
+    status = STARLING_TRY(await_first_download(context, false));
+  }
   const auto& satellite = *status.satellite;
   const auto scope = satellite.scope.value_or("");
   const Json result{{"type", "join"},
@@ -395,7 +413,7 @@ this first sync and shows its progress. If you interrupt the command, the sync c
 An invitation from starling satellites invite makes an empty host a satellite. After starling
 cluster leave, it does so for a former member, which keeps the keys of its scope and erases all
 other data. A satellite can join with a new invitation, and keeps what its new scope allows.
-It needs --keep-data if it has data of its own to upload.
+It needs --keep-data if it has data of its own. Its write prefixes then replace the members' copy.
 
 If the package is installed but not yet configured, run this as root. It then also creates the
 configuration and starts the service.

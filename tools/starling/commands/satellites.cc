@@ -15,6 +15,7 @@
 #include "tools/starling/client/consent.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/files.h"
+#include "tools/starling/format/satellite_view.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -26,6 +27,7 @@ struct SetScope {
   std::string name;
   SatelliteWords read{};
   SatelliteWords send{};
+  SatelliteWords write{};
   std::string keep{};  // These two are as typed.
   std::string rate{};
   SatelliteWords local_databases{};
@@ -123,10 +125,12 @@ Outcome<Exit> list_scopes(Context context) {
   if (context.output.printed_json(list.line)) return Exit::yes;
   SatelliteWords headings{"SCOPE",     "SATELLITES", "DB",          "READ",
                           "LOCAL DBS", "UPSTREAMS",  "FORGET AFTER"};
-  const auto has_uploads = [](const api::ListedScope& scope) { return !scope.send.empty(); };
+  const auto has_uploads = [](const api::ListedScope& scope) {
+    return !scope.send.empty() || !scope.write.empty();
+  };
   const bool shows_uploads =
       context.output.is_plain() || std::ranges::any_of(list.scopes, has_uploads);
-  if (shows_uploads) headings.insert(headings.end(), {"SEND", "KEEP", "RATE"});
+  if (shows_uploads) headings.insert(headings.end(), {"SEND", "WRITE", "KEEP", "RATE"});
   std::vector<SatelliteWords> rows;
   for (const auto& scope : list.scopes) {
     SatelliteWords local;
@@ -135,7 +139,7 @@ Outcome<Exit> list_scopes(Context context) {
                     quoted_list(scope.read), local.empty() ? "-" : text::join(local, " "),
                     escaped(text::join(scope.upstreams, " ")),
                     scope.forget_after_ms ? age_text(Milliseconds{*scope.forget_after_ms}) : "-",
-                    quoted_list(scope.send),
+                    quoted_list(scope.send), quoted_list(scope.write),
                     scope.send.empty() ? "-" : age_text(Milliseconds{scope.keep_ms}),
                     has_uploads(scope) ? size_text(scope.bytes_per_day) + "/day" : "-"});
     rows.back().resize(headings.size());
@@ -149,8 +153,9 @@ Outcome<Exit> list_scopes(Context context) {
 }
 
 Outcome<Exit> set_scope(const SetScope& command, Context context) {
-  if (command.read.empty() && command.send.empty())
-    return failure("a scope needs --read or --send", "starling satellites scopes set --help");
+  if (command.read.empty() && command.send.empty() && command.write.empty())
+    return failure("a scope needs --read, --send or --write",
+                   "starling satellites scopes set --help");
   const unsigned database = context.access.database.value_or(0);
   auto words = satellites_request({"SETSCOPE", command.name, "DB", std::to_string(database)});
   auto typed = "starling satellites scopes set " + shell_word(command.name);
@@ -162,6 +167,7 @@ Outcome<Exit> set_scope(const SetScope& command, Context context) {
   };
   add("--read", "READ", command.read);
   add("--send", "SEND", command.send);
+  add("--write", "WRITE", command.write);
   add("--local-db", "LOCALDB", command.local_databases);
   add("--upstream", "UPSTREAM", command.upstreams);
   if (database != 0) typed += " --db " + std::to_string(database);
@@ -265,7 +271,7 @@ std::string contact_text(const api::ListedSatellite& satellite, const Output& ou
 SatelliteWords upload_columns(const api::ListedSatellite& satellite, const Output& output) {
   const auto& ms = satellite.last_upload_ms;
   if (!ms) return {satellite.uploads && !output.is_plain() ? "never" : "-", "-"};
-  const auto backlog = satellite.backlog_entries.value_or(0);
+  const auto backlog = satellite.backlog_entries.value_or(0) + satellite.backlog_keys.value_or(0);
   if (output.is_plain()) return {std::to_string(*ms), std::to_string(backlog)};
   return {age_text(Milliseconds{*ms}) + " ago", grouped(backlog)};
 }
@@ -305,12 +311,12 @@ Outcome<Exit> list_satellites(const std::string& scope, Context context) {
 std::string backlog_warning(const api::ListedSatellite& satellite) {
   if (!satellite.uploads || satellite.state == api::Presence::removed) return "";
   const auto name = escaped(satellite.name);
-  const auto known =
-      !satellite.last_upload_ms
-          ? name + " has never uploaded."
-          : fmt::format("{} last uploaded {} ago, and then had a backlog of {}.", name,
-                        age_text(Milliseconds{*satellite.last_upload_ms}),
-                        plural(satellite.backlog_entries.value_or(0), "entry", "entries"));
+  const auto known = !satellite.last_upload_ms
+                         ? name + " has never uploaded."
+                         : fmt::format("{} last uploaded {} ago, and then had a backlog of {}.",
+                                       name, age_text(Milliseconds{*satellite.last_upload_ms}),
+                                       entries_and_keys(satellite.backlog_entries.value_or(0),
+                                                        satellite.backlog_keys.value_or(0)));
   return known +
          " Whatever it has not uploaded stays on its disk; starling cluster leave on that host "
          "would upload it first.";
@@ -403,17 +409,21 @@ Command declare_scopes() {
 
   Command set{"set", "Create a scope, or replace all of it", R"(
   starling satellites scopes set shops --read price: --read 'to:{name}:' --local-db 1
-  starling satellites scopes set meters --send readings --send alarms --keep 3d
+  starling satellites scopes set meters --send readings --write 'state:{name}:' --keep 3d
   starling satellites scopes set tills --read price: --db 2 --upstream a.example.org:7381
 
 {name} stands for each satellite's name, and needs a separator such as ":" on each side. The
 prefixes are in the database of --db (default 0), which cannot have a maximum TTL.
 
 Satellites download a prefix that you add, and delete their keys under one that you leave out.
-Those that are offline do so when they return. Local databases and streams cannot be taken away.
+Those that are offline do so when they return. Local databases, streams and write prefixes
+cannot be taken away.
 
 With --send, a satellite's applications add entries with XADD, also offline. They arrive in the
 members' stream of that name, with the additional fields _satellite and _id.
+
+With --write, each satellite owns the keys with that prefix, which must contain {name}. The
+members mirror them, and their own clients can only read them.
 
 --forget-after is for hosts without a disk, which enrol again after each boot. A satellite is
 forgotten between TIME and twice TIME after its last link, and its name becomes free.
@@ -422,6 +432,7 @@ forgotten between TIME and twice TIME after its last link, and its name becomes 
   set.add("NAME", options.name, "The scope's name: a-z, 0-9 and -");
   set.add("--read PREFIX", options.read, "Satellites mirror the keys with this prefix");
   set.add("--send STREAM", options.send, "Satellites add entries to this stream");
+  set.add("--write PREFIX", options.write, "Each satellite owns the keys with this prefix");
   set.add("--keep TIME", options.keep, "How long a satellite keeps an entry after delivering it")
       .default_value = usual_keep;
   set.add("--rate SIZE", options.rate, "How much each satellite may upload a day; more is delayed")
@@ -479,7 +490,7 @@ Command declare_satellite_list() {
     removed   It is refused by all members. It stays listed for 30 days.
 
 The state of a satellite that uses another member is that member's last report. It is usually
-less than a minute old. BACKLOG is what a satellite had left to send after its last upload.
+less than a minute old. BACKLOG counts the entries and keys that were left after the last upload.
 )"};
   auto& options = command.runs<std::string>(list_satellites);
   command.add("[SCOPE]", options, "List only the satellites of this scope");
@@ -509,7 +520,7 @@ Command declare_satellite_move() {
   starling satellites move s17 outlets
 
 The satellite downloads the keys that it gains, and deletes those that it loses. The new scope
-must have all local databases and streams of the old one.
+must have all local databases, streams and write prefixes of the old one.
 )"};
   auto& options = command.runs<ChangeSatellite>(move_satellite);
   command.add("NAME", options.name, "The satellite");

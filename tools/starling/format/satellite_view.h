@@ -15,6 +15,8 @@ std::string scope_text(const api::SatelliteStatus& satellite);
 std::string upstream_text(const api::SatelliteStatus& satellite);
 // "last in sync 4 min 2 s ago"
 std::string data_age_text(const api::SatelliteStatus& satellite);
+// "3 entries", "1 key", or "3 entries and 1 key".
+std::string entries_and_keys(std::uint64_t entries, std::uint64_t keys);
 // "3 entries waiting, the oldest for 2 min; last upload 2 min ago"
 std::string backlog_text(const api::Uploads& uploads);
 
