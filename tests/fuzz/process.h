@@ -67,7 +67,7 @@ class Process final : resp::World, resp::Administration {
   bool is_satellite() const override { return kind_ == Kind::satellite; }
   const satellite::Scope* scope() const override { return node_.mirror()->scope().get(); }
   satellite::Access access_to(core::Space database, core::BytesView user_key) const override {
-    return node_.mirror()->access_to(database, user_key);
+    return node_.access_to(database, user_key);
   }
   core::Now now() const override { return now_; }
   reports::Measurements measure() const override { return {status(), {}}; }

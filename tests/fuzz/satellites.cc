@@ -3,22 +3,27 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <memory>
 #include <optional>
+#include <ranges>
+#include <type_traits>
 #include <variant>
 
+#include "crdt/element.h"
 #include "fuzz/cluster.h"
 #include "fuzz/field_editor.h"
 #include "fuzz/fuzzers.h"
+#include "satellite/receipt.h"
 #include "wire/satellite_fields.h"
 
 namespace starling::fuzz {
 namespace {
 
 // The alternatives of satellite::Request, then those of satellite::Reply::Body.
-constexpr auto satellite_kinds =
-    std::to_array<std::string_view>({"Divide", "Match", "Fetch", "Poll", "Hurry", "Divided",
-                                     "Matched", "Fetched", "Changed", "Declined"});
+constexpr auto satellite_kinds = std::to_array<std::string_view>(
+    {"Divide", "Match", "Fetch", "Poll", "Hurry", "Resume", "Upload", "Leave", "CheckRows",
+     "Divided", "Matched", "Fetched", "Changed", "Declined", "Resumed", "Uploaded", "Checked"});
 constexpr auto request_kinds = std::variant_size_v<satellite::Request>;
 static_assert(satellite_kinds.size() ==
               request_kinds + std::variant_size_v<satellite::Reply::Body>);
@@ -27,6 +32,27 @@ std::size_t kind_of(const satellite::Message& message) {
   const auto* const reply = std::get_if<satellite::Reply>(&message);
   return reply != nullptr ? request_kinds + reply->body.index()
                           : std::get<satellite::Request>(message).index();
+}
+
+constexpr core::BytesView sender_name = "s17";
+
+// Without those that may be purged or stubbed at any time.
+std::map<core::Bytes, core::Record> lasting_records(const Host& host) {
+  std::map<core::Bytes, core::Record> records;
+  const ports::ListOptions all{ports::Want::values, SIZE_MAX, SIZE_MAX};
+  auto listing = host.store.snapshot()->list(core::all_keys(), all).value();
+  for (auto& one : listing.records) {
+    if (!core::purgeable_from(one.record.head)) records[one.key] = std::move(one.record);
+  }
+  return records;
+}
+
+bool ends_with_true_sender(std::span<const core::BytesView> fields) {
+  const auto names = fields | std::views::stride(2);
+  if (std::ranges::count(names, "_satellite") != 1) return false;
+  if (std::ranges::count(names, "_id") != 1) return false;
+  const auto last = fields.last(4);
+  return last[0] == "_satellite" && last[1] == sender_name && last[2] == "_id";
 }
 
 class SatellitePair {
@@ -66,7 +92,9 @@ class SatellitePair {
   void set_scope(const Line& line) {
     satellite::Scope scope{.name = "shops",
                            .version = {++scope_version_},
-                           .read = {line.words.begin() + 1, line.words.end()}};
+                           .read = {line.words.begin() + 1, line.words.end()},
+                           .send = {"orders", "sirens"},
+                           .write = {"w:"}};
     scope.local_databases.set(1);
     std::ranges::sort(scope.read);
     if (!satellite::check(scope)) return;
@@ -84,7 +112,8 @@ class SatellitePair {
     ++link_.value;
     const auto process = core::mix(upstream.process->id.value) + upstream.starts;
     for (const auto* const host : {&upstream, &shop})
-      host->process->deliver(node::SatelliteLinkUp{link_, scope_, process});
+      host->process->deliver(
+          node::SatelliteLinkUp{link_, scope_, process, {.name = std::string{sender_name}}});
   }
 
   void unlink() {
@@ -148,6 +177,44 @@ class SatellitePair {
           }
         },
         reply.body);
+    const auto* const checked = std::get_if<satellite::Checked>(&reply.body);
+    if (checked == nullptr) return;
+    const auto check_row = [this](core::BytesView name) {
+      expect(scope_->writes(name), "a member sends no row from outside the write prefix", name);
+    };
+    for (const auto& row : checked->hashes) check_row(row.name);
+    for (const auto& rows : checked->keys) check_row(rows.key);
+    const auto end = core::end_of_prefix(scope_->write_prefixes().front());
+    if (!checked->end.empty() && checked->end != end) check_row(checked->end);
+  }
+
+  // Delivers the upload to members that are at rest, so it has caused whatever changes.
+  void check_upload(const satellite::Request& upload) {
+    members_.settle();
+    if (!upstream_->process) return;
+    auto before = lasting_records(*upstream_);
+    upstream_->process->deliver(node::SatelliteMessageReceived{link_, upload});
+    members_.settle();
+    auto after = lasting_records(*upstream_);
+
+    const auto is_in_stream = [streams = scope_->streams()](core::BytesView key) {
+      return std::ranges::contains(streams, core::key_for_users(key));
+    };
+    for (const auto& [key, record] : after) {
+      if (before.contains(key) || !is_in_stream(key) || !core::is_element(key)) continue;
+      const auto element = core::split_element(key);
+      if (!crdt::entry_of_name(core::unescape(element.escaped))) continue;
+      const auto fields = crdt::fields_of(crdt::split_value(element, record.value).payload);
+      expect(ends_with_true_sender(fields), "a satellite cannot forge the sender of an entry", key);
+    }
+    const auto is_its_own = [&](const auto& one) {
+      const auto base = core::key_for_users(one.first);
+      return scope_->writes(base) || is_in_stream(base) ||
+             base == satellite::Receipt::key_of(sender_name);
+    };
+    std::erase_if(before, is_its_own);
+    std::erase_if(after, is_its_own);
+    expect(before == after, "an upload changes nothing outside the scope");
   }
 
   void forge(const Line& line) {
@@ -158,23 +225,26 @@ class SatellitePair {
     if (line[0] == "!alter") {
       edits_[kind] = line;
     } else if (line[0] == "!forge") {
-      if (kind < request_kinds) relink_upstream();
+      if (kind < request_kinds) relink_upstream(message);
       edit(message, line);
       carry(kind, encode(message));
     } else if (line[0] == "!patch") {
-      if (kind < request_kinds) relink_upstream();
+      if (kind < request_kinds) relink_upstream(message);
       edit(message, {});
       carry(kind, line.patch(encode(message), 2));
     }
   }
 
   // The member would drop a request while a poll is open, so a forged one gets a link of its own.
-  void relink_upstream() {
+  void relink_upstream(const satellite::Message& forged) {
     unlink();
     link();
     if (upstream_ != nullptr)
       satellite_.selected().process->deliver(node::SatelliteLinkDown{link_});
     starts_ = {};  // The next line makes a link for the real satellite.
+    if (upstream_ == nullptr || satellite_kinds[kind_of(forged)] != "Upload") return;
+    upstream_->process->deliver(
+        node::SatelliteMessageReceived{link_, satellite::Request{satellite::Resume{}}});
   }
 
   // The last message of this kind, or else an empty one.
@@ -194,8 +264,8 @@ class SatellitePair {
     const auto edit_one = [&](auto& one) { wire::FieldEditor::edit(one, line, 2); };
     auto* const request = std::get_if<satellite::Request>(&message);
     if (request == nullptr) return edit_one(std::get<satellite::Reply>(message));
-    if (!std::holds_alternative<satellite::Hurry>(*request))
-      edit_one(*request);  // It has no field.
+    const auto has_fields = []<typename Kind>(const Kind&) { return !std::is_empty_v<Kind>; };
+    if (std::visit(has_fields, *request)) edit_one(*request);
   }
 
   static core::Bytes encode(const satellite::Message& message) {
@@ -212,9 +282,13 @@ class SatellitePair {
         to->process->deliver(node::SatelliteMessageReceived{link_, *decoded});
       return decoded.has_value();
     };
-    return kind < request_kinds
-               ? deliver(upstream_, wire::decode_satellite_request(bytes))
-               : deliver(&satellite_.selected(), wire::decode_satellite_reply(bytes));
+    if (kind >= request_kinds)
+      return deliver(&satellite_.selected(), wire::decode_satellite_reply(bytes));
+    const auto request = wire::decode_satellite_request(bytes);
+    if (!request || upstream_ == nullptr || !std::holds_alternative<satellite::Upload>(*request))
+      return deliver(upstream_, request);
+    check_upload(*request);
+    return true;
   }
 
   Cluster members_;

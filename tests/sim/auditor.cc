@@ -75,7 +75,7 @@ Stored Auditor::stored_on(std::size_t host) {
   Stored stored;
   stored.now_ms = latest_time_.ms();
   for (auto& listed : everything.records) {
-    if (is_typed(listed.key))
+    if (is_typed(listed.key) || is_uploaded(listed.key))
       stored.records.emplace(std::move(listed.key), std::move(listed.record));
   }
   for (auto& listed : cluster_.at(host).derived().records) {

@@ -77,7 +77,8 @@ void Auditor::note_fork(std::size_t host) {
 
 // In a plan without faults.
 Excuse Auditor::excuse_for_repair() const {
-  const bool has_collections = plan_.knobs.typed_think_time != core::Duration{};
+  const bool has_collections =
+      plan_.knobs.typed_think_time != core::Duration{} || plan_.satellites > 0;
   if (has_collections && !has_repaired_values_) return Exemption::repair_after_delete;
   // A new key interrupts the links for a moment, so a repair may overtake the rumours.
   return excuse_if(plan_.changes_keys, Exemption::repair_after_new_key);

@@ -10,6 +10,13 @@
 
 namespace starling::sim {
 
+bool is_uploaded(core::BytesView record) {
+  static const auto keys = core::begin_of_user_keys(uploads_prefix);
+  static const auto receipts = core::begin_of_user_keys(core::receipts_prefix, core::documents);
+  const auto base = core::key_for_users(record);
+  return base.starts_with(keys) || base.starts_with(receipts);
+}
+
 bool has_passed(core::Hlc horizon, const core::RecordHead& head) {
   const auto from = core::purgeable_from(head);
   return from && *from <= horizon;
@@ -118,6 +125,7 @@ Violations check_promises(const History& history, const Contents& contents, core
                           const Rescued& rescued, const std::set<core::NodeId>& former) {
   Violations violations;
   for (const auto& [key, record] : contents) {
+    if (is_uploaded(key)) continue;
     if (auto violation = check_genuine(history, key, record)) violations.push_back(*violation);
   }
   for (const auto& [key, writes] : stored_writes(history)) {

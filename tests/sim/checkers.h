@@ -18,6 +18,12 @@
 namespace starling::sim {
 
 using Contents = std::map<core::Bytes, core::Record>;
+// Satellites upload only keys with this prefix.
+inline constexpr core::BytesView uploads_prefix = "up:";
+// Whether this is a record of such a key, or a receipt. No member's client knows its value: see
+// till.h.
+bool is_uploaded(core::BytesView record);
+
 bool has_passed(core::Hlc horizon, const core::RecordHead& head);
 // False for a tombstone, an expired record, and a share whose whole sum is taken.
 bool has_value(const core::RecordHead& head, core::Hlc now);

@@ -37,6 +37,7 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
     const auto& [key, before, after, before_bytes, is_before_unreadable, is_ours] = change;
     const auto& head = after.head;
     if (core::is_share(key)) continue;  // Its versions join.
+    if (is_uploaded(key)) continue;     // The satellite decides, and only its own version counts.
     const bool is_harmless = is_no_loss(host, change, soon_ms);
     if (core::is_element(key)) {
       elements_[{key, host}] = after;
@@ -94,6 +95,7 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
     }
   }
   for (const auto& conflict : batch.conflicts) {
+    if (is_uploaded(conflict.key)) continue;
     const auto& loser = conflict.record.head.stamp;
     journaled_.insert({conflict.key, loser});
     if (has_seen({conflict.key, conflict.winner.head.stamp}, loser)) {

@@ -130,6 +130,24 @@ constexpr Terms all_terms[] = {
      "keys at a cut that the node reports as uncertain, whether they are wrong or not"},
     {Exemption::undo_not_kept, "undo_not_kept", all_profiles, "Bounded history", 6,
      Basis::undone_keys, "keys that an undo reports as uncertain, whether they are wrong or not"},
+    {Exemption::entry_repeated, "entry_repeated", all_profiles, "Redelivery", 10,
+     Basis::uploaded_entries,
+     "entries that a satellite sends again after a failover, or after an accident with a disk"},
+    {Exemption::entry_overtaken, "entry_overtaken", all_profiles, "Stream order", 5,
+     Basis::uploaded_entries, "entries that later ones of their satellite overtake in these cases"},
+    {Exemption::entries_on_other_member, "entries_on_other_member", all_profiles, "Trimming", 10,
+     Basis::satellites,
+     "satellites that report trimmed entries as missing, after a failover or a member's accident"},
+    {Exemption::upload_lost_with_disk, "upload_lost_with_disk", accident_and_overlapping,
+     "Lost disk", 10, Basis::uploaded_entries,
+     "entries and rows that the satellite's present disk lacks, and that never reached the members "
+     "or were taken from them by an accident"},
+    {Exemption::entry_behind_receipt, "entry_behind_receipt", accident_and_overlapping,
+     "Unnoticed copies", 0.5, Basis::uploaded_entries,
+     "entries that a satellite keeps, but does not send again after a member's disk was reverted"},
+    {Exemption::old_disk_unnoticed, "old_disk_unnoticed", accident_and_overlapping,
+     "Unnoticed copies", 5, Basis::satellites,
+     "old disks of satellites that go on uploading rows, if an upstream may lack the newer number"},
 };
 
 constexpr Exemption only_beyond_window[] = {Exemption::rescue_list,
@@ -170,6 +188,8 @@ constexpr Sample samples[] = {
     {"keys selected for an undo", 8'000},
     {"keys of undos that begin at a downsampled second", 0},
     {"such keys that are not kept", 0},
+    {"satellites", 200},
+    {"entries of satellites", 10'000},
 };
 
 const Sample& sample_of(Basis basis) { return std::span{samples}[static_cast<std::size_t>(basis)]; }

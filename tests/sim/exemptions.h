@@ -56,6 +56,12 @@ enum class Exemption {
   repair_after_delete,
   past_not_kept,
   undo_not_kept,
+  entry_repeated,
+  entry_overtaken,
+  entries_on_other_member,
+  upload_lost_with_disk,
+  entry_behind_receipt,
+  old_disk_unnoticed,
 };
 
 using Excuse = std::optional<Exemption>;
@@ -81,6 +87,8 @@ enum class Basis {
   undone_keys,
   downsampled_keys,
   downsampled_keys_not_kept,
+  satellites,
+  uploaded_entries,
 };
 
 struct Terms {

@@ -310,7 +310,7 @@ bool FaultInjector::rot(std::size_t host) {
     for (const auto& [key, record] : cluster_.contents_of(other)) {
       const auto found = ours.find(key);
       if (record.value.empty() || found == ours.end() || found->second != record) continue;
-      candidates.emplace_back(record.head.stamp, key);
+      if (!is_uploaded(key)) candidates.emplace_back(record.head.stamp, key);
     }
     if (candidates.empty()) continue;
     std::ranges::sort(candidates);

@@ -229,9 +229,12 @@ void Host::put_meta(ports::Meta meta, const core::Bytes& bytes) {
   store.sync().value();
 }
 
+core::Bytes Host::meta(ports::Meta name) {
+  return store::MemoryStore{disk_}.read_meta(name).value().value_or(core::Bytes{});
+}
+
 membership::Roster Host::roster() {
-  const auto bytes = store::MemoryStore{disk_}.read_meta(ports::Meta::roster).value();
-  return membership::Roster::decode(bytes.value_or(core::Bytes{})).value_or(membership::Roster{});
+  return membership::Roster::decode(meta(ports::Meta::roster)).value_or(membership::Roster{});
 }
 
 void Host::kill() {
@@ -416,12 +419,13 @@ core::Result<node::Frame> Host::decode(core::BytesView bytes) {
 
 // ---- satellites ---------------------------------------------------------------------------------
 
-satellite::LinkId Host::open_satellite_link(const Host& upstream,
-                                            std::shared_ptr<const satellite::Scope> scope,
+satellite::LinkId Host::open_satellite_link(const Host& upstream, node::SatelliteLinkUp event,
                                             SatelliteLinkEnd end) {
   ++last_satellite_link_.value;
   process_->satellite_links.emplace(last_satellite_link_, std::move(end));
-  deliver(node::SatelliteLinkUp{last_satellite_link_, std::move(scope), upstream.run()});
+  event.link = last_satellite_link_;
+  event.process = upstream.run();
+  deliver(std::move(event));
   return last_satellite_link_;
 }
 

@@ -123,7 +123,8 @@ class Host {
   // which saves a large cluster the time to grow.
   membership::Contact enrol(const Host& first);
   void put_meta(ports::Meta meta, const core::Bytes& bytes);
-  // As it is on the disk.
+  // These two are as on the disk.
+  core::Bytes meta(ports::Meta name);
   membership::Roster roster();
   // The id of the last process, or of the data directory that has replaced its own.
   core::NodeId id() const { return id_; }
@@ -189,9 +190,8 @@ class Host {
   // ---- satellites -------------------------------------------------------------------------------
   // From its next start on, this host is a satellite of the cluster of `member`.
   void become_satellite_of(const Host& member) { upstream_key_ = member.digest_key().stored(); }
-  // Requires that this host is up. `upstream` may be this host.
-  satellite::LinkId open_satellite_link(const Host& upstream,
-                                        std::shared_ptr<const satellite::Scope> scope,
+  // Requires that this host is up. `upstream` may be this host. It sets the link and the process.
+  satellite::LinkId open_satellite_link(const Host& upstream, node::SatelliteLinkUp event,
                                         SatelliteLinkEnd end);
   // These two ignore a link that has ended.
   void close_satellite_link(satellite::LinkId link);

@@ -474,7 +474,7 @@ void Operator::delete_large_values() {
   for (std::size_t host = 0; host < cluster_.hosts().size(); ++host) {
     for (const auto& [key, record] : cluster_.contents_of(host)) {
       if (record.value.size() < large_value_bytes || !cluster_.at(host).is_up()) continue;
-      if (is_typed(key)) continue;
+      if (is_typed(key) || is_uploaded(key)) continue;
       const bool is_known = known.contains(key) && known.at(key).head >= record.head &&
                             space_for_conflict(known.at(key), record) == 0;
       if (host == first || !is_known) clients_.erase(host, core::Bytes{core::key_for_users(key)});

@@ -39,11 +39,13 @@ Satellite::Satellite(Options options, Timeline& timeline, const Reporter& report
 void Satellite::enrol(const Host& member) {
   host_.put_image(nullptr);
   host_.become_satellite_of(member);
+  ++enrolments_;
   book_.on_rolled_back();
 }
 
 void Satellite::start() {
   if (host_.is_up()) return;
+  ++starts_;
   host_.start();
   host_.deliver(node::Combine{options_.rules, ~std::uint64_t{0}});
   book_.on_started();
@@ -116,6 +118,11 @@ void Satellite::cut_link() {
   if (link_) link_->cut();
 }
 
+void Satellite::lose_uploads(bool loses) {
+  options_.line.loses_uploads = loses;
+  if (!loses && link_ && link_->has_lost_upload()) link_->cut();
+}
+
 void Satellite::dial_later(core::Duration pause) {
   if (std::exchange(is_dialling_, true)) return;
   // A handshake takes about three round trips.
@@ -133,15 +140,23 @@ void Satellite::dial() {
   reporter_.tell(std::format("links to host {}", upstream.index()));
   link_ = std::make_shared<SatelliteLink>(timeline_, options_.line, reporter_,
                                           core::Prng{prng_.next()}, upstream, scopes_[number]);
+  const satellite::Sender sender{.name = options_.name, .is_name_reused = enrolments_ > 1};
   const auto id = host_.open_satellite_link(
-      upstream, scopes_[number],
+      upstream,
+      {.link = {},
+       .scope = scopes_[number],
+       .sender = sender,
+       .has_other_upstreams = scopes_.size() > 1},
       {.send =
            [this](const satellite::Message& message) {
-             link_->send(wire::encode_satellite_request(std::get<satellite::Request>(message)));
+             const auto& request = std::get<satellite::Request>(message);
+             if (std::holds_alternative<satellite::Resume>(request))
+               resumed_at_.insert(link_->upstream().id());
+             link_->send(wire::encode_satellite_request(request));
            },
        .on_ended = [this](const auto& reason) { on_link_ended(reason); }});
-  link_->open({.on_reply = [this, id](auto reply) { host_.receive(id, std::move(reply)); },
-               .on_down = [this, id](const auto& reason) { on_link_down(id, reason); }});
+  link_->open(sender, {.on_reply = [this, id](auto reply) { host_.receive(id, std::move(reply)); },
+                       .on_down = [this, id](const auto& reason) { on_link_down(id, reason); }});
 }
 
 // The satellite's own node has dropped the link, or its process has ended.

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -42,10 +43,17 @@ class Satellite final : private Surroundings {
   void set_online(bool is_online);
   // Its next link goes to the next upstream.
   void cut_link();
+  // A link that has lost an upload ends when they pass again.
+  void lose_uploads(bool loses);
   // Gives the scope a new version. The other upstreams hear of it `lag` later than the first one.
   void set_prefixes(std::vector<core::Bytes> prefixes, core::Duration lag = {});
 
   Host& host() { return host_; }
+  const std::string& name() const { return options_.name; }
+  const std::vector<Host*>& upstreams() const { return options_.upstreams; }
+  std::uint64_t starts() const { return starts_; }
+  // Whether it has resumed its uploads at several members, or at one under several ids.
+  bool has_failed_over() const { return resumed_at_.size() > 1; }
   const Reporter& reporter() const { return reporter_; }  // It puts the name in front.
   const satellite::Scope& scope() const { return options_.scope; }
   const Line& line() const { return options_.line; }
@@ -89,6 +97,9 @@ class Satellite final : private Surroundings {
   std::vector<std::shared_ptr<const satellite::Scope>> scopes_;  // As each upstream knows it.
   std::shared_ptr<SatelliteLink> link_;
   std::size_t next_upstream_ = 0;
+  std::set<core::NodeId> resumed_at_;
+  std::uint64_t starts_ = 0;
+  std::uint64_t enrolments_ = 0;
   bool is_dialling_ = false;
   bool is_online_ = true;
 };

@@ -171,6 +171,10 @@ std::string SatelliteRun::audit() {
   wait_out_leads();
   if (await_sync()) {
     check_reads();
+    for (auto& shop : shops_) {
+      if (shop.till) shop.till->audit();
+    }
+    std::ranges::for_each(check_senders(*options_.members.front()), reporter_.violated);
     if (check_records()) check_rest();
     for (auto& shop : shops_) check_store(shop);
   }
@@ -182,11 +186,18 @@ std::string SatelliteRun::audit() {
   }
   auto text = std::format("satellites: {} faults, {} kB, {} changed keys read, {} reports checked",
                           faults_, bytes / 1000, keys_read, reports_checked_);
+  if (options_.uploads) text += std::format(", {} entries uploaded", entries_checked());
   if (hostile_) {
     text += std::format("; a hostile one got records {} times, and was dropped {} times",
                         hostile_->replies_with_records(), hostile_->links_dropped());
   }
   return text;
+}
+
+std::uint64_t SatelliteRun::entries_checked() const {
+  std::uint64_t entries = 0;
+  for (const auto& shop : shops_) entries += shop.till ? shop.till->entries_checked() : 0;
+  return entries;
 }
 
 bool SatelliteRun::await(core::Duration timeout, const std::function<bool(Shop&)>& holds) {
@@ -206,10 +217,10 @@ void SatelliteRun::heal() {
     auto& satellite = *shop.satellite;
     if (shop.end_fault) std::exchange(shop.end_fault, nullptr)();
     // After an accident, the members may have ended up in a cluster with another secret.
-    if (satellite.host().cluster() != member.cluster()) {
-      satellite.kill();
-      satellite.enrol(member);
-      shop.own_keys.clear();
+    if (satellite.host().cluster() != member.cluster()) replace_disk(shop);
+    if (shop.till) {
+      shop.till->stop();
+      shop.till->let_members_write(true);
     }
     satellite.start();
     satellite.host().calm_down();
@@ -324,7 +335,10 @@ void SatelliteRun::check_store(Shop& shop) {
   for (const auto& key : std::views::keys(stored.derived))
     bases.emplace(core::base_of_derived(key));
   const auto own_prefix = core::begin_of_user_keys("own-", local_database);
+  const auto streams = shop.satellite->scope().streams();
   for (const auto& base : bases) {
+    if (is_under_write_prefix(shop.satellite->scope(), base)) continue;
+    if (std::ranges::contains(streams, base)) continue;
     if (is_in_scope(shop.satellite->scope(), base) || base.starts_with(own_prefix)) continue;
     violated({core::space_of(base) == local_database ? Invariant::satellite_keeps_own_keys
                                                      : Invariant::satellite_stays_in_scope,

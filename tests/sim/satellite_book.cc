@@ -29,6 +29,19 @@ std::string short_text_of(core::BytesView value) {
   return std::format("{} bytes {:x}", value.size(), merkle::value_hash(value));
 }
 
+}
+
+node::LocalCall write_call(std::function<void(node::RecordAccess&)> body, node::OnReply answer) {
+  node::LocalCall call;
+  call.is_write = call.may_run_again = true;
+  call.reply_to.answer = std::move(answer);
+  call.body = [run = std::move(body)](node::RecordAccess& records) {
+    run(records);
+    return core::Bytes{};
+  };
+  return call;
+}
+
 KeyReading reading_of(node::RecordAccess& records, const core::Bytes& key) {
   const auto [type, expiry_ms, size] = records.describe(key);
   KeyReading reading{.type = type, .expiry_ms = expiry_ms, .size = size, .at_ms = records.now_ms()};
@@ -49,8 +62,6 @@ KeyReading reading_of(node::RecordAccess& records, const core::Bytes& key) {
     records.collection(key).each(type, {}, 0, add);
   }
   return reading;
-}
-
 }
 
 bool KeyReading::has_content_of(const KeyReading& other) const {

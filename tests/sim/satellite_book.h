@@ -28,6 +28,10 @@ struct KeyReading {
 };
 using KeyReadings = std::map<core::Bytes, KeyReading>;
 
+node::LocalCall write_call(
+    std::function<void(node::RecordAccess&)> body,
+    node::OnReply answer = [](const node::LocalReply&) {});
+KeyReading reading_of(node::RecordAccess& records, const core::Bytes& key);
 // `done` gets the keys whose calls were not refused. It never runs if the process ends first.
 void read_keys(Host& host, const std::set<core::Bytes>& keys,
                std::function<void(KeyReadings)> done);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <format>
+#include <ranges>
 #include <utility>
 #include <vector>
 
@@ -31,6 +32,12 @@ bool is_in_scope(const satellite::Scope& scope, core::BytesView record) {
   return std::ranges::any_of(scope.read, [&](const auto& one) { return name.starts_with(one); });
 }
 
+bool is_under_write_prefix(const satellite::Scope& scope, core::BytesView name_of_row) {
+  return std::ranges::any_of(scope.write, [&](const auto& one) {
+    return name_of_row.starts_with(core::begin_of_user_keys(one, scope.database));
+  });
+}
+
 SatelliteLink::SatelliteLink(Timeline& timeline, Line& line, const Reporter& reporter,
                              core::Prng prng, Host& upstream,
                              std::shared_ptr<const satellite::Scope> scope)
@@ -41,14 +48,15 @@ SatelliteLink::SatelliteLink(Timeline& timeline, Line& line, const Reporter& rep
       upstream_{upstream},
       scope_{std::move(scope)} {}
 
-void SatelliteLink::open(Callbacks callbacks) {
+void SatelliteLink::open(const satellite::Sender& sender, Callbacks callbacks) {
   callbacks_ = std::move(callbacks);
   const auto self = shared_from_this();
   const auto send_reply = [self](const satellite::Message& message) {
     self->carry(down, wire::encode_satellite_reply(std::get<satellite::Reply>(message)));
   };
   const auto on_ended = [self](std::optional<std::string> why) { self->cut(std::move(why)); };
-  id_ = upstream_.open_satellite_link(upstream_, scope_, {send_reply, on_ended});
+  id_ = upstream_.open_satellite_link(upstream_, {.link = {}, .scope = scope_, .sender = sender},
+                                      {send_reply, on_ended});
 }
 
 void SatelliteLink::send(core::Bytes request) { carry(up, std::move(request)); }
@@ -70,6 +78,10 @@ void SatelliteLink::carry(Direction direction, core::Bytes bytes) {
 void SatelliteLink::on_request(core::BytesView bytes) {
   auto request = wire::decode_satellite_request(bytes);
   if (!request) return cut(request.error().detail);
+  if (line_.loses_uploads && std::holds_alternative<satellite::Upload>(*request)) {
+    has_lost_upload_ = true;
+    return;
+  }
   upstream_.receive(id_, *std::move(request));
 }
 
@@ -106,6 +118,16 @@ void SatelliteLink::check_scope(const satellite::Reply::Body& body) const {
     for (const auto& division : divided->divisions) {
       if (!scope_->reads(division.range)) leak("the fingerprints of another range");
     }
+  }
+  if (const auto* const checked = std::get_if<satellite::Checked>(&body)) {
+    const auto check_row = [&](core::BytesView name) {
+      if (!is_under_write_prefix(*scope_, name)) leak("a row outside the write prefixes");
+    };
+    for (const auto& row : checked->hashes) check_row(row.name);
+    for (const auto& rows : checked->keys) check_row(rows.key);
+    const auto ends = scope_->write_prefixes() | std::views::transform(core::end_of_prefix);
+    if (!checked->end.empty() && !std::ranges::contains(ends, checked->end))
+      check_row(checked->end);
   }
   const auto* const matched = std::get_if<satellite::Matched>(&body);
   if (matched == nullptr || matched->all_up_to.empty()) return;

@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "core/prng.h"
 #include "satellite/messages.h"
@@ -33,10 +34,14 @@ struct Line {
   std::int64_t bytes_per_second = 1'000'000;
   // In both directions so far: uncompressed messages, with the headers of IP, TCP and TLS.
   std::uint64_t bytes = 0;
+  bool loses_uploads = false;  // All other messages pass.
 };
 
-// As Scope::reads, but written independently of it.
+inline constexpr std::string_view thief_name = "thief";  // Of the hostile satellite.
+
+// As Scope::reads and Scope::writes, but written independently of them.
 bool is_in_scope(const satellite::Scope& scope, core::BytesView record);
+bool is_under_write_prefix(const satellite::Scope& scope, core::BytesView name_of_row);
 
 class SatelliteLink : public std::enable_shared_from_this<SatelliteLink> {
  public:
@@ -52,7 +57,7 @@ class SatelliteLink : public std::enable_shared_from_this<SatelliteLink> {
                 Host& upstream, std::shared_ptr<const satellite::Scope> scope);
 
   // Call it once. The upstream must be up.
-  void open(Callbacks callbacks);
+  void open(const satellite::Sender& sender, Callbacks callbacks);
   void send(core::Bytes request);
   // The link carries nothing more. Each end notices that soon, or after a timeout.
   void cut(std::optional<std::string> reason = std::nullopt);
@@ -60,6 +65,7 @@ class SatelliteLink : public std::enable_shared_from_this<SatelliteLink> {
   void close();
 
   bool is_cut() const { return is_cut_; }
+  bool has_lost_upload() const { return has_lost_upload_; }
   Host& upstream() const { return upstream_; }
   const satellite::Scope& scope() const { return *scope_; }
   // None: the upstream has not heard of the link yet, or has forgotten it.
@@ -85,6 +91,7 @@ class SatelliteLink : public std::enable_shared_from_this<SatelliteLink> {
   std::array<core::Instant, 2> free_at_{};  // By direction.
   bool is_cut_ = false;
   bool is_closed_ = false;
+  bool has_lost_upload_ = false;
 };
 
 }

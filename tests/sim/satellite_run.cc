@@ -25,19 +25,6 @@ auto one_of(core::Prng& prng, const Items& items) {
   return items[prng.below(std::size(items))];
 }
 
-node::LocalCall write_call(
-    std::function<void(node::RecordAccess&)> body,
-    node::OnReply answer = [](const node::LocalReply&) {}) {
-  node::LocalCall call;
-  call.is_write = call.may_run_again = true;
-  call.reply_to.answer = std::move(answer);
-  call.body = [run = std::move(body)](node::RecordAccess& records) {
-    run(records);
-    return core::Bytes{};
-  };
-  return call;
-}
-
 // Every such key expires within seconds, unless it is deleted first.
 void write_cache(node::RecordAccess& records, core::Space database, core::Prng dice) {
   const auto kind = dice.below(5);
@@ -98,7 +85,9 @@ SatelliteRun::SatelliteRun(Options options, Timeline& timeline, Reporter reporte
       prng_{core::Prng{options_.seed}.fork("satellites")} {
   for (std::size_t number = 0; number < options_.satellites; ++number) add_shop(number);
   if (prng_.chance(1, 3)) {
-    hostile_.emplace(options_.members, shops_.front().satellite->scope(), timeline_, reporter_,
+    auto scope = shops_.front().satellite->scope();
+    if (options_.uploads) add_uploads(scope, std::string{thief_name});
+    hostile_.emplace(options_.members, std::move(scope), timeline_, reporter_,
                      prng_.fork("hostile"));
     timeline_.after(1min, [this] { hostile_->stop(); });
   }
@@ -118,6 +107,11 @@ void SatelliteRun::add_shop(std::size_t number) {
       .may_go_back = !options_.is_ordinary};
   options.scope.read.push_back(options_.own_prefixes[number % options_.own_prefixes.size()]);
   options.scope.local_databases.set(local_database);
+  if (options_.uploads) {
+    add_uploads(options.scope, name);
+    // Only without a failover must each entry arrive once.
+    if (prng.chance(1, 3)) options.upstreams = {options_.members.front()};
+  }
   options.knobs.history.is_on = false;
   options.knobs.pairs = {};
   options.knobs.recent_records_bytes = prng.chance(1, 2) ? 0 : 64 * 1024;
@@ -125,6 +119,10 @@ void SatelliteRun::add_shop(std::size_t number) {
                                                 prng.fork("satellite")),
                     prng});
   auto& shop = shops_.back();
+  if (options_.uploads) {
+    shop.till = std::make_unique<Till>(*options_.uploads, *shop.satellite, options_.members,
+                                       timeline_, prng.fork("till"));
+  }
   timeline_.after(2s + some_time_up_to(shop.prng, 10s), [this, &shop] { enrol(shop); });
 }
 
@@ -137,6 +135,14 @@ void SatelliteRun::enrol(Shop& shop) {
   suffer_later(shop);
   use_local_keys(shop);
   look_later(shop);
+  if (shop.till) shop.till->start();
+}
+
+void SatelliteRun::hold_uploads() {
+  if (hostile_) hostile_->lose_uploads();
+  for (auto& shop : shops_) {
+    if (shop.till) shop.till->let_members_write(false);
+  }
 }
 
 void SatelliteRun::on_skip(core::Duration time) {
@@ -169,6 +175,10 @@ std::function<void()> SatelliteRun::begin_fault(Shop& shop) {
   auto& host = satellite.host();
   const auto& tell = satellite.reporter().tell;
   const auto start = [&satellite] { satellite.start(); };
+  if (shop.till && shop.till->has_stopped()) {
+    shop.prng.chance(2, 3) ? shop.till->keep_data() : replace_disk(shop);
+    return nullptr;
+  }
   const auto dice = shop.prng.below(100);
   if (dice < 12) {
     tell("is killed");
@@ -196,21 +206,37 @@ std::function<void()> SatelliteRun::begin_fault(Shop& shop) {
     host.slow_down(true);
     return [&host] { host.slow_down(false); };
   }
-  if (dice < 70) {
-    tell("will start from an image of its present disk");
-    return [&shop, image = std::make_shared<Host::Image>(host.image()), keys = shop.own_keys] {
-      shop.satellite->kill();
-      shop.satellite->put_image(*image);
-      shop.own_keys = keys;
-      shop.satellite->start();
-    };
-  }
+  // An old disk is an accident only for a satellite that uploads.
+  if (dice < 70 && (!shop.till || !options_.is_ordinary)) return begin_image_fault(shop);
   if (dice < 75 && !options_.is_ordinary) {
     rot(shop);
+  } else if (dice < 78 && !options_.is_ordinary && shop.till && !quiet_since_) {
+    replace_disk(shop);
   } else {
     satellite.cut_link();
   }
   return nullptr;
+}
+
+std::function<void()> SatelliteRun::begin_image_fault(Shop& shop) {
+  shop.satellite->reporter().tell("will start from an image of its present disk");
+  return [&shop, image = std::make_shared<Host::Image>(shop.satellite->host().image()),
+          keys = shop.own_keys, disk = shop.till ? shop.till->disk() : Till::Disk{}] {
+    shop.satellite->kill();
+    shop.satellite->put_image(*image);
+    shop.own_keys = keys;
+    if (shop.till) shop.till->on_old_disk(disk);
+    shop.satellite->start();
+  };
+}
+
+void SatelliteRun::replace_disk(Shop& shop) {
+  shop.satellite->reporter().tell("gets an empty disk");
+  if (shop.till) shop.till->before_new_disk();
+  shop.satellite->kill();
+  shop.satellite->enrol(*options_.members.front());
+  shop.own_keys.clear();
+  shop.satellite->start();
 }
 
 // As for members: a step while the host runs, or a boot with a wrong date. NTP corrects it later.

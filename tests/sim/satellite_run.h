@@ -1,7 +1,8 @@
 #pragma once
 // The satellites of a random run. Each has two upstreams, a scope, an application with local keys,
-// and one fault after another until the audit. Their faults are drawn as they happen, so they are
-// not part of the plan. In a third of the runs, a hostile satellite attacks the members.
+// perhaps a till that uploads, and one fault after another until the audit. Their faults are drawn
+// as they happen, so they are not part of the plan. In a third of the runs, a hostile satellite
+// attacks the members.
 //
 //   satellite_run.cc     scopes, faults and applications
 //   satellite_audit.cc   compares the satellites with the members
@@ -17,6 +18,7 @@
 
 #include "sim/hostile_satellite.h"
 #include "sim/satellite.h"
+#include "sim/till.h"
 
 namespace starling::sim {
 
@@ -35,6 +37,7 @@ class SatelliteRun {
     bool is_ordinary = true;                  // No host has an accident.
     // Clients of the members write large collections, large values, and bursts of small keys.
     bool writes_catalogue = false;
+    std::optional<Till::Options> uploads{};
     std::vector<Host*> members{};  // The first one is a member at the end.
   };
 
@@ -44,10 +47,13 @@ class SatelliteRun {
 
   void on_skip(core::Duration time);
   void close_catalogue() { options_.writes_catalogue = false; }
+  // From now until the audit, the members get no uploads, so that they can come to rest.
+  void hold_uploads();
   // Whether the members are equal, and no client writes.
   void set_quiet(bool is_quiet);
   // Ends all faults, and checks the satellites. The members must be equal. Returns statistics.
   std::string audit();
+  std::uint64_t entries_checked() const;
 
  private:
   static constexpr core::Space local_database = 1;  // The members have keys in it, too.
@@ -62,6 +68,7 @@ class SatelliteRun {
   struct Shop {
     std::unique_ptr<Satellite> satellite;
     core::Prng prng;
+    std::unique_ptr<Till> till{};  // Null: it uploads nothing.
     std::function<void()> end_fault{};
     std::set<core::Bytes> own_keys{};  // Acknowledged as durable, and never deleted.
     std::uint64_t local_calls = 0;
@@ -75,6 +82,8 @@ class SatelliteRun {
   void suffer_later(Shop& shop);
   std::function<void()> begin_fault(Shop& shop);
   std::function<void()> begin_clock_fault(Shop& shop);
+  std::function<void()> begin_image_fault(Shop& shop);
+  void replace_disk(Shop& shop);
   void change_scope(Shop& shop);
   void rot(Shop& shop);
   void use_local_keys(Shop& shop);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "satellite/limits.h"
+#include "satellite/receipt.h"
 #include "sim/fleet.h"
 #include "sim/queues.h"
 #include "sim/satellite_run.h"
@@ -309,12 +310,42 @@ TEST_CASE_FIXTURE(Chain, "a hostile satellite gets only its scope, and changes n
   CHECK(becomes_equal_to(0, 3s));
 }
 
-TEST_CASE("satellites keep their promises through random faults") {
+TEST_CASE_FIXTURE(Chain, "a hostile satellite uploads only its own keys, under its own name") {
+  auto scope = shop->scope();
+  add_uploads(scope, std::string{thief_name});
+  // The nearest names on both sides of its prefix.
+  for (const auto* const name : {"up:thief", "up:thief9\xFF", "up:thief;", "price:1"}) {
+    const auto key = core::encode_key(name);
+    fleet.call(0, key,
+               [=](auto& records) { records.collection(key).put(crdt::Type::hash, {"a", "b"}); });
+  }
+  REQUIRE(fleet.run_until([this] { return fleet.is_equal(); }, 1min));
+  const auto records_of_others = [&] {
+    Contents contents;
+    for (const auto& one : fleet.host(0).everything().records) {
+      const auto base = core::key_for_users(one.key);
+      if (is_under_write_prefix(scope, base) || std::ranges::contains(scope.streams(), base))
+        continue;
+      if (base != satellite::Receipt::key_of(thief_name)) contents[one.key] = one.record;
+    }
+    return contents;
+  };
+  const auto before = records_of_others();
+
+  HostileSatellite thief{{&fleet.host(0)}, scope, fleet.timeline(), reporter, core::Prng{1}};
+  fleet.run_for(5min);
+  CHECK(thief.uploads_stored() > 20);
+  CHECK((records_of_others() == before));
+  CHECK(check_senders(fleet.host(0)).empty());
+}
+
+TEST_CASE("satellites keep their promises through random faults, and upload") {
   for (const auto profile : {Profile::ordinary, Profile::accident}) {
     for (std::uint64_t seed = 1; seed <= 2; ++seed) {
       const auto plan = make_plan({.seed = seed, .hosts = 3, .satellites = 2, .profile = profile});
       const auto outcome = World{plan, false}.run();
       CHECK_MESSAGE(outcome.violations.empty(), outcome.text(), plan.command());
+      CHECK(outcome.tally.of(Basis::uploaded_entries) > 0);
     }
   }
 }

@@ -6,6 +6,7 @@
 
 #include "crdt/stub.h"
 #include "merkle/hash.h"
+#include "sim/checkers.h"
 #include "sim/sibling_book.h"
 
 namespace starling::sim {
@@ -45,7 +46,7 @@ Version::Version(core::BytesView key, const core::Record& record)
 // A sibling is a write of its key like any other.
 void Versions::add(const Version& version) {
   const auto base = core::key_for_users(version.record_key);
-  if (core::space_of(base) >= core::databases) return;
+  if (core::space_of(base) >= core::databases || is_uploaded(base)) return;
   auto& known = keys[base][core::is_element(version.record_key) ? version.record_key : base];
   const auto next = std::ranges::lower_bound(known, version.head, {}, &Version::head);
   if (next == known.end() || (*next)->head != version.head) {

@@ -203,6 +203,16 @@ std::string_view name_of(Invariant invariant) {
       return "a satellite keeps its own keys, and purges their dead records";
     case Invariant::satellite_comes_to_rest:
       return "a satellite comes to rest";
+    case Invariant::members_get_all_uploads:
+      return "the members get all uploads";
+    case Invariant::no_entry_lost:
+      return "no entry of a satellite is lost";
+    case Invariant::entries_arrive_once_in_order:
+      return "entries arrive once and in order";
+    case Invariant::no_uploaded_write_undone:
+      return "no write under a write prefix is undone";
+    case Invariant::only_old_disks_stop:
+      return "old disks stop uploading, and no others";
   }
   return "?";
 }

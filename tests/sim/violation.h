@@ -135,6 +135,11 @@ enum class Invariant {
   satellite_stays_in_scope,
   satellite_keeps_own_keys,
   satellite_comes_to_rest,
+  members_get_all_uploads,
+  no_entry_lost,
+  entries_arrive_once_in_order,
+  no_uploaded_write_undone,
+  only_old_disks_stop,
 };
 std::string_view name_of(Invariant invariant);
 // Whether a violation of `invariant` fails a run. If not, it is only counted.

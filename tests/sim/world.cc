@@ -82,6 +82,7 @@ Outcome World::run() {
   if (plan_.steady) run_steady();
   clients_.stop();
   typed_.stop();
+  if (satellites_) satellites_->hold_uploads();
   plan_.profile == Profile::ordinary ? operator_.await_recovery() : operator_.free_disk_space();
   auto equal_after = await_equal();
   if (equal_after && operator_.has_leaving_host()) {
@@ -111,6 +112,8 @@ Outcome World::run() {
   if (satellites_) satellites_->set_quiet(false);
   if (are_equal && plan_.knobs.history.is_on) check_undo();
   if (are_equal && satellites_) logbook_.stats().satellites = satellites_->audit();
+  if (satellites_) logbook_.tally().add(Basis::uploaded_entries, satellites_->entries_checked());
+  logbook_.tally().add(Basis::satellites, plan_.satellites);
   logbook_.separate_unpromised();
   return std::move(logbook_.outcome());
 }
@@ -122,6 +125,10 @@ void World::start_satellites() {
                                 .shared_prefixes = {"key-1", "key-2", "session-", "typed-"},
                                 .own_prefixes = {"key-3", "key-4", "key-6", "key-8", "key-9"},
                                 .is_ordinary = plan_.profile == Profile::ordinary};
+  options.uploads = {.calls = plan_.may_run_out_of_space() ? 60U : 250U,
+                     .may_lose_writes = auditor_.may_change_ids(),
+                     .may_revert = plan_.has(FaultKind::put_back) || plan_.has(FaultKind::clone) ||
+                                   plan_.has(FaultKind::copied_image)};
   for (std::size_t host = 0; host < plan_.hosts; ++host)
     options.members.push_back(&cluster_.at(host));
   const auto report = [this](Violation violation) {
@@ -196,7 +203,7 @@ void World::keep_rules() {
       if (!plan_.is_calm || cluster_.has_skipped_time()) continue;
       // Metered links are compared rarely, so the difference that a delete can leave lasts longer.
       const bool may_differ = act.correction == Correction::exchange && plan_.knobs.lans > 1 &&
-                              plan_.knobs.typed_think_time != core::Duration{};
+                              (plan_.knobs.typed_think_time != core::Duration{} || satellites_);
       logbook_.add({{Invariant::no_correction_without_fault, act.before,
                      excuse_if(may_differ, Exemption::repair_after_delete)}});
     }

@@ -101,7 +101,9 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
     if (page.is_refused)
       return logbook_.add(
           {{Invariant::kept_cut_is_exact, std::format("host {} refuses one", host)}});
-    for (const auto& part : page.keys) answers[part.key].add(part);
+    for (const auto& part : page.keys) {
+      if (!is_uploaded(part.key)) answers[part.key].add(part);
+    }
     query.cursor = page.cursor;
   } while (!query.cursor.empty());
   for (const auto key : versions.keys | std::views::keys) {

@@ -208,6 +208,8 @@ void World::check_undo() {
   if (past_of_.empty() || !logbook_.violations().empty()) return;
 
   Undo undo;
+  // An operator undoes uploads on their satellite.
+  if (satellites_) undo.query.range.end = core::begin_of_user_keys(uploads_prefix);
   prepare_undo(undo);
   choose_selection(undo);
   if (undo.hosts.empty()) return;
