@@ -1,7 +1,7 @@
 """Injects faults into a cluster by a plan, heals it, and judges the replies that its clients got.
 
     chaos.py [PLAN] [--minutes N] [--seed S] [--nodes N] [--rate OPS] [--field KIND] [--sanitized] [--json]
-    chaos.py month [--closed DAYS] [--nodes N] [--seed S]
+    chaos.py month [--satellites [--accidents]] [--closed DAYS] [--nodes N] [--seed S]
     chaos.py --list
     chaos.py --check FILE          judges the recorded history of an earlier run again
 
@@ -24,6 +24,8 @@ import history as histories  # noqa: E402
 import month.days  # noqa: E402
 import month.report  # noqa: E402
 import month.rules  # noqa: E402
+import month.satellite_days  # noqa: E402
+import month.till_rules  # noqa: E402
 import month.trace  # noqa: E402
 import plans  # noqa: E402
 import report as reports  # noqa: E402
@@ -42,6 +44,8 @@ def parse():
     parser.add_argument("--minutes", type=float, metavar="N", help="repeat the steps of the plan for this time; default: once, and 10 for apps")
     parser.add_argument("--closed", type=int, metavar="DAYS",
                         help=f"the length of month: one shop is closed for this many days; default: {month.days.CLOSED_DEFAULT}")
+    parser.add_argument("--satellites", action="store_true", help="the shops of month are satellites, which upload orders and stock")
+    parser.add_argument("--accidents", action="store_true", help="with --satellites: also failovers, a restored office and a replaced disk")
     parser.add_argument("--seed", type=int, metavar="S", help="default: a random one, which is printed")
     parser.add_argument("--nodes", type=int, metavar="N",
                         help=f"number of nodes, 3 to {NODES_MAX}; default: 5, 3 for apps, 7 for month, 12 for a walk")
@@ -65,6 +69,10 @@ def parse():
         parser.error(f"the plan satellites has at most {satellites.faults.NODES_MAX} nodes")
     if options.closed is not None and (options.plan != plans.MONTH.name or options.closed < month.days.CLOSED_MIN):
         parser.error(f"--closed is for the plan month, and must be at least {month.days.CLOSED_MIN}")
+    if options.satellites and options.plan != plans.MONTH.name:
+        parser.error("--satellites is for the plan month")
+    if options.accidents and not options.satellites:
+        parser.error("--accidents needs --satellites: tools/dev chaos month --satellites --accidents")
     return options
 
 
@@ -87,6 +95,10 @@ def judge_month(trace, is_json):
     return show(month.rules.check(trace), is_json, month.report)
 
 
+def judge_tills(trace, is_json):
+    return show(month.till_rules.check(trace), is_json, month.till_rules)
+
+
 def judge_satellites(trace, is_json):
     return show(satellites.rules.check(trace), is_json, satellites.rules)
 
@@ -106,6 +118,8 @@ def main():
         return show_list(options.json)
     if options.check and options.check.name == month.days.TRACE_FILE:
         return judge_month(month.trace.Trace.load(options.check), options.json)
+    if options.check and options.check.name == month.till_rules.FILE:
+        return judge_tills(month.till_rules.load(options.check), options.json)
     if options.check and options.check.name == satellites.rules.FILE:
         return judge_satellites(satellites.rules.load(options.check), options.json)
     if options.check:
@@ -126,8 +140,10 @@ def main():
         print(f"chaos: {plan.name} ({plan.about}), seed {options.seed}, {options.nodes} nodes, {options.field}", file=sys.stderr)
     try:
         if plan is plans.MONTH:
-            trace = month.days.run(options.seed, options.nodes, options.closed or month.days.CLOSED_DEFAULT, options.folder, options.quiet)
-            return judge_month(trace, options.json)
+            arguments = options.seed, options.nodes, options.closed or month.days.CLOSED_DEFAULT, options.folder, options.quiet
+            if options.satellites:
+                return judge_tills(month.satellite_days.run(*arguments, options.accidents), options.json)
+            return judge_month(month.days.run(*arguments), options.json)
         if plan is plans.SATELLITES:
             return judge_satellites(satellites.run.SatelliteRun(plan, options).go(), options.json)
         return show(Run(plan, options).go(), options.json)

@@ -1,4 +1,5 @@
 """The rules of the plan `month` find each kind of violation in forged traces, and excuse only the stated limits."""
+import dataclasses
 import os
 import pathlib
 import sys
@@ -7,7 +8,8 @@ import unittest
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 import exemptions  # noqa: E402
-from month import report as reports, rules  # noqa: E402
+from month import report as reports, rules, till_rules  # noqa: E402
+from month.till_rules import Accident, Arrival, Backup, Sale, Stocktaking  # noqa: E402
 from month.trace import DAY, HOUR, Audit, Condition, End, Failure, Notice, Trace, Write  # noqa: E402
 
 HOSTS = ("office", "shop1")
@@ -191,6 +193,79 @@ class Traces(unittest.TestCase):
             path = pathlib.Path(folder, "trace")
             trace_of(*self.ENTRIES).save(path)
             self.assertEqual(Trace.load(path).entries, list(self.ENTRIES))
+
+
+def sale(number, host="shop1", entry=None):
+    return Sale(0, host, number, entry or f"{number}-0", "tea", 2)
+
+
+def arrival(number, host="shop1", entry=None):
+    return Arrival(0, number, host, entry or f"{number}-0")
+
+
+def stocktaking(sold, last, **at_office):
+    stock = {"tea": -2 * sold, "sold": sold, f"receipt:{sold}": last}
+    return Stocktaking(0, {"shop1": {"shop1": stock, "office": stock | at_office}})
+
+
+class Satellites(unittest.TestCase):
+    FIRST_DAY = (sale(1), arrival(1), stocktaking(1, last=1))
+
+    def trace(self, *entries):
+        """Each entry happens a second after the one before."""
+        trace = Trace(1)
+        trace.entries = [dataclasses.replace(entry, at=at) for at, entry in enumerate((*self.FIRST_DAY, *entries))]
+        return trace
+
+    def finds(self, rule, *entries):
+        report = till_rules.check(self.trace(*entries, End(0, {})))
+        self.assertEqual((list(report.findings), report.verdict), ([rule], "violated") if rule else ([], "passed"), till_rules.as_text(report))
+
+    def test_an_order_must_have_arrived_unless_its_shop_is_closed(self):
+        self.finds("lost", sale(2), stocktaking(2, last=2))
+        self.finds(None, sale(2, "shop2"), stocktaking(1, last=1))
+
+    def test_two_orders_of_a_shop_must_not_share_an_id(self):
+        self.finds("lost", sale(2, entry="1-0"))
+        self.finds(None, sale(2, "shop2", entry="1-0"))
+
+    def test_only_an_accident_after_its_sale_may_double_an_order(self):
+        self.finds("doubled", arrival(1))
+        self.finds("doubled", Accident(0, "failover"), sale(2), arrival(2), arrival(2))
+        self.finds(None, Accident(0, "failover"), arrival(1))
+
+    def test_even_a_duplicate_must_have_the_sender_and_id_of_its_order(self):
+        for forged in arrival(1, "shop2"), arrival(1, entry="1-1"), arrival(2):
+            self.finds("dirty", Accident(0, "failover"), forged)
+
+    def test_the_orders_of_one_shop_must_keep_their_order(self):
+        self.finds("order", sale(2), sale(3), arrival(3), arrival(2))
+        self.finds(None, sale(2), sale(3, "shop2"), arrival(3, "shop2"), arrival(2))
+
+    def test_stock_must_be_exact(self):
+        self.finds("stock", stocktaking(1, last=1, tea=-4))
+        self.finds("stock", sale(2), arrival(2), stocktaking(2, last=2, **{"receipt:1": 1}))
+        self.finds("stock", sale(2), arrival(2), stocktaking(1, last=1))
+
+    def test_what_a_backup_lacks_must_arrive_again(self):
+        restored = Backup(0), sale(2), arrival(2), Accident(0, "restore")
+        self.finds("lost", *restored, stocktaking(2, last=2))
+        self.finds(None, *restored, arrival(2), stocktaking(2, last=2))
+
+    def test_a_lost_disk_excuses_only_its_own_unsent_sales(self):
+        self.finds(None, sale(2), Accident(0, "disk", "shop1"), sale(3), arrival(3), stocktaking(2, last=3))
+        self.finds("stock", Accident(0, "disk", "shop1"), sale(2), arrival(2), stocktaking(1, last=2))
+        self.finds("lost", Stocktaking(0, {"shop2": {}}), sale(2), Accident(0, "disk", "shop2"), stocktaking(2, last=2))
+
+    def test_a_month_must_need_no_operator_and_reach_its_end(self):
+        self.finds("operator", Failure(0, "operator", "shop1: uploads are stuck"))
+        self.assertEqual(till_rules.check(self.trace()).verdict, "unknown")
+
+    def test_a_trace_survives_its_file(self):
+        trace = self.trace(Backup(0), Accident(0, "restore"))
+        with tempfile.TemporaryDirectory() as folder:
+            trace.save(path := pathlib.Path(folder, till_rules.FILE))
+            self.assertEqual(till_rules.load(path).entries, trace.entries)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares the traffic on a shop's line with Starling, NATS and Valkey. deploy/manual/operations/bandwidth.md describes the setup.
 
-    line.py [--systems starling star5 satellite] [--parts idle set vpn] [--publish]
+    line.py [--systems starling star5 satellite] [--parts idle set orders vpn] [--publish]
 
 Without options, it runs everything in about 16 minutes, and writes the results into that page and its plot.
 It needs a quiet machine: under load, writes bunch together and the kernel retransmits packets.
@@ -20,7 +20,7 @@ sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/demo")]
 import demo  # noqa: E402
 import indexes  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from line_parts import report  # noqa: E402
+from line_parts import orders, report  # noqa: E402
 from line_parts.networks import NETWORKS  # noqa: E402
 from line_parts.systems import make_system, starling_title  # noqa: E402
 from line_parts.workloads import PARTS, Workloads  # noqa: E402
@@ -33,6 +33,10 @@ def make_jobs(site, index, systems, parts):
         for name in systems:
             system = make_system(site, name)
             yield system.title(), functools.partial(Workloads(system, index).run, parts)
+    for name in systems if "orders" in parts else ():
+        if name in orders.SENDERS:
+            system = orders.SENDERS[name](site, f"{name}-orders")
+            yield system.title(), orders.OrderTraffic(system, index).measure
     if "starling" in systems:
         for part, network in NETWORKS.items():
             if part in parts:
@@ -42,7 +46,7 @@ def make_jobs(site, index, systems, parts):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--systems", nargs="+", default=["starling", "star12", "nats", "valkey"])
-    parser.add_argument("--parts", nargs="+", choices=[*PARTS, *NETWORKS], default=[*PARTS, *NETWORKS])
+    parser.add_argument("--parts", nargs="+", choices=[*PARTS, "orders", *NETWORKS], default=[*PARTS, "orders", *NETWORKS])
     parser.add_argument("--publish", action="store_true", default=len(sys.argv) == 1, help="write a partial run into the manual")
     options = parser.parse_args()
     index = indexes.load(demo.CACHE)[-1]
@@ -59,6 +63,9 @@ def main():
     print(report.table(results, report.rows_of(results)))
     if options.publish:
         report.publish(results, commit)
+    if order_bytes := results.get(starling_title(), {}).get(orders.ROW):
+        print(f"an order takes {order_bytes:.0f} bytes; target: at most {orders.BYTES_MAX}; aim: fewer than NATS")
+        sys.exit(order_bytes > orders.BYTES_MAX)
 
 
 if __name__ == "__main__":

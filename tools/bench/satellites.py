@@ -29,6 +29,22 @@ MIB = 1 << 20
 IDLE = 60  # Seconds: three polls.
 
 
+class Scorecard:
+    """Prints each figure beside its target."""
+
+    def __init__(self):
+        self.missed = []
+
+    def add(self, what, figure, most=None, least=None):
+        target = f"   at most {most}" if most is not None else f"   at least {least}" if least else ""
+        print(f"{what:70} {figure:10,.2f}{target}", flush=True)
+        if (most is not None and figure > most) or (least and figure < least):
+            self.missed.append(what.strip())
+
+    def exit(self):
+        sys.exit(f"missed: {'; '.join(self.missed)}" if self.missed else 0)
+
+
 class Crowd:
     """The satellites that share a process."""
 
@@ -170,19 +186,12 @@ def main():
     parser.add_argument("--only", choices=("fleet", "writes"))
     options = parser.parse_args()
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    missed = []
-
-    def row(what, figure, most=None, least=None):
-        target = f"   at most {most}" if most else f"   at least {least}" if least else ""
-        print(f"{what:70} {figure:10,.2f}{target}", flush=True)
-        if (most and figure > most) or (least and figure < least):
-            missed.append(what)
-
+    figures = Scorecard()
     if options.only != "writes":
-        measure_fleet(options, row)
+        measure_fleet(options, figures.add)
     if options.only != "fleet":
-        measure_writes(row)
-    sys.exit(f"missed: {'; '.join(missed)}" if missed else 0)
+        measure_writes(figures.add)
+    figures.exit()
 
 
 if __name__ == "__main__":

@@ -27,7 +27,7 @@ fuzz       computing  70  every fuzzer, under ASan and UBSan
 chaos      chaos      60  every chaos plan, in compose
 shops      chaos      20  two members and their satellites under ordinary faults, in compose
 apps       chaos      10  six applications with TTLs, through partitions and kills
-month      chaos      30  an office and its shops, with nightly power cuts, stale clocks, a small disk and a closed shop
+month      chaos      36  an office and its shops, with nightly power cuts, stale clocks, a small disk and a closed shop
 tsan       chaos      10  daemons under TSan, with faults and load on all data types
 walk       chaos      30  random faults on 12 nodes, in compose
 kubernetes chaos      70  the Helm chart on a local Kubernetes; skipped if this machine cannot run one
@@ -95,7 +95,8 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     fuzz) echo "tools/dev fuzz --seed $seed --minutes $(each "$2" "$(ls tests/fuzz/corpus | wc -l)")" ;;
     chaos) tools/dev chaos --list | awk '$1 != "walk" && $1 != "apps" && $1 != "month" && $1 != "satellites" { print $1 }' | shuffled | sed "s|.*|tools/dev chaos & --seed $seed|" ;;
     tsan) for plan in kill short; do echo "tools/dev --preset tsan chaos $plan --seed $seed --minutes $(each "$2" 2)"; done ;;
-    month) printf 'tools/dev chaos month %s\n' "--seed $seed" "--seed $((seed + 1)) --closed 90 --nodes 5" "--seed $((seed + 2))" ;;
+    month) printf 'tools/dev chaos month %s\n' "--seed $seed" "--seed $seed --satellites" "--seed $seed --satellites --accidents" \
+      "--seed $((seed + 1)) --closed 90 --nodes 5" "--seed $((seed + 2))" ;;
     shops) echo "tools/dev chaos satellites --seed $seed --minutes $2" ;;
     apps | walk) echo "tools/dev chaos $1 --seed $seed --minutes $2" ;;
     clients) echo "tools/dev test manifests && tools/dev test clients" ;;

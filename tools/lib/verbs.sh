@@ -40,7 +40,7 @@ Usage: tools/dev [--preset asan|tsan] COMMAND [ARGUMENTS]
                             simulate a large cluster, and measure it; "sim --help" lists the scenes
   chaos [PLAN]              inject planned faults into a cluster, then check what its clients saw
                             (--list, --minutes N, --seed S, --nodes N, --rate OPS, --json,
-                            --field compose|namespaces)
+                            --field compose|namespaces; for month: --satellites, --accidents)
   fuzz [NAME...]            run all fuzzers, or some, and print their line coverage (--minutes N for each, --list)
   bench                     run the published benchmarks and update benchmarks.md and the README
   bench NAME...             run the benchmarks with these names or prefixes, or "all"

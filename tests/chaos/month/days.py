@@ -51,10 +51,15 @@ class Calendar:
 def run(seed, hosts, closed_for, folder, is_quiet):
     """Plays the month, and returns its Trace. Saves it in `folder`, with the logs."""
     trace = Trace(seed, f"--closed {closed_for} --nodes {hosts}")
+    return record(trace, lambda fleet, dice: Month(fleet, dice, hosts, Calendar(closed_for)).play(is_quiet), folder / TRACE_FILE)
+
+
+def record(trace, play, path):
+    """Calls play(fleet, dice) on an empty network. Saves the trace at `path`, and the logs beside it."""
     with Cluster(count=0, backend=Namespaces()) as site, in_memory(site.folder) as scratch:
         fleet = Fleet(site, Timeline(scratch), trace)
         try:
-            Month(fleet, random.Random(seed), hosts, Calendar(closed_for)).play(is_quiet)
+            play(fleet, random.Random(trace.seed))
         except Aborted:
             pass
         except ReplyError as error:
@@ -64,8 +69,8 @@ def run(seed, hosts, closed_for, folder, is_quiet):
         finally:
             for machine in fleet.machines:
                 machine.read_log()
-                shutil.copy(machine.log.name, folder / f"{machine.name}.log")
-            trace.save(folder / TRACE_FILE)
+                shutil.copy(machine.log.name, path.with_name(f"{machine.name}.log"))
+            trace.save(path)
     return trace
 
 

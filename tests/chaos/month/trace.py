@@ -90,8 +90,8 @@ class Trace:
         path.write_text("".join(json.dumps(line) + "\n" for line in lines))
 
     @staticmethod
-    def load(path):
-        kinds = {kind.__name__: kind for kind in (Write, Audit, Notice, Condition, Failure, End)}
+    def load(path, more_kinds=()):
+        kinds = {kind.__name__: kind for kind in (Write, Audit, Notice, Condition, Failure, End, *more_kinds)}
         header, *lines = map(json.loads, path.read_text().splitlines())
         trace = Trace(*header)
         trace.entries = [kinds[name](**fields) for name, fields in lines]

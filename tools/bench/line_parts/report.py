@@ -3,8 +3,6 @@ import datetime
 import math
 import re
 
-from matplotlib import pyplot
-
 from cluster import TOP
 from support import run
 
@@ -36,6 +34,8 @@ def table(results, rows):
 
 def plot(results, path):
     """One panel for each workload, because their units differ."""
+    from matplotlib import pyplot  # Only a published run needs it.
+
     rows = [row for row in rows_of(results) if is_compared(results, row) and not row[0].startswith(NOT_PLOTTED)]
     height = math.ceil(len(rows) / 2)
     pyplot.rcParams.update({"svg.fonttype": "none", "svg.hashsalt": "line", "font.size": 9})

@@ -183,8 +183,8 @@ class NatsClient:
             raise ReplyError(reply["error"])
         return reply
 
-    def request(self, verb, body=None):
-        self.publish(f"$JS.API.STREAM.{verb}.KV_data", json.dumps(body).encode() if body else b"")
+    def request(self, verb, stream, body=None):
+        self.publish(f"$JS.API.STREAM.{verb}.{stream}", json.dumps(body).encode() if body else b"")
         return self.receive()
 
 
@@ -200,26 +200,30 @@ class Nats(System):
         key, certificate = self.credentials()
         return {"cert_file": str(certificate), "key_file": str(key), "ca_file": str(certificate)}
 
-    def start(self, host, domain, leafnodes, bucket):
+    def start(self, host, domain, leafnodes, stream):
         config = {"server_name": domain, "listen": "127.0.0.1:4222", "ping_max": 10, "leafnodes": leafnodes,
                   "jetstream": {"store_dir": str(host.folder / "data"), "domain": domain}}
         (host.folder / "config").write_text(json.dumps(config, indent=1))
         host.launch("nats-server", "-c", host.folder / "config")
         client = retry(lambda: NatsClient(host, domain), f"the start of {host.name}")
         time.sleep(3)  # The leaf node connects, and chooses its compression by the round trip.
-        client.request("CREATE", self.BUCKET | bucket)
+        client.request("CREATE", stream["name"], stream)
         return client
 
+    def start_hub(self, stream):
+        return self.start(self.office, "office", {"port": 7422, "tls": self.tls() | {"verify": True}}, stream)
+
+    def start_leaf(self, stream):
+        return self.start(self.shop, "shop", {"remotes": [{"url": f"tls://{self.office.address}:7422", "tls": self.tls()}]}, stream)
+
     def start_office(self):
-        self.writer = self.start(self.office, "office", {"port": 7422, "tls": self.tls() | {"verify": True}},
-                                 {"subjects": ["$KV.data.>"]})
+        self.writer = self.start_hub(self.BUCKET | {"subjects": ["$KV.data.>"]})
 
     def start_shop(self):
-        self.reader = self.start(self.shop, "shop", {"remotes": [{"url": f"tls://{self.office.address}:7422", "tls": self.tls()}]},
-                                 {"mirror": {"name": "KV_data", "external": {"api": "$JS.office.API"}}, "mirror_direct": True})
+        self.reader = self.start_leaf(self.BUCKET | {"mirror": {"name": "KV_data", "external": {"api": "$JS.office.API"}}, "mirror_direct": True})
 
     def has_arrived(self, sets):
-        office, shop = (client.request("INFO")["state"] for client in (self.writer, self.reader))
+        office, shop = (client.request("INFO", "KV_data")["state"] for client in (self.writer, self.reader))
         return all(office[field] == shop[field] for field in ("last_seq", "messages"))
 
 
