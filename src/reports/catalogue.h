@@ -36,8 +36,9 @@ struct Metric {
   // Returns nullopt if the value is unknown or does not currently apply.
   std::optional<double> (*read)(const Measurements&);
 
-  // Only the status of a satellite has the metrics about an upstream.
+  // Only the status of a satellite has the metrics about an upstream and about uploads.
   bool applies_to(const Measurements& from) const {
+    if (name.starts_with("upload_")) return from.node.uploads.has_value();
     return from.node.satellite || !name.starts_with("upstream_");
   }
   // "uptime_ms", "counters.rumours_sent": where to find the metric in the JSON of STARLING STATUS.

@@ -96,7 +96,8 @@ def applications(a, b):
         with listening(a, "Keyspace events"):
             wait_until(lambda: b.redis("SET", "cfg:mode", "day") and "cfg:mode" in said(a), 30, lambda: said(a), 0.2)
     with checks.case("the programs in Python run"):
-        exec("".join(block.code for block in BLOCKS if block.language == "python"), {})
+        # test_uploads.py runs the consumer of uploads.md, which never returns.
+        exec("".join(block.code for block in BLOCKS if block.language == "python" and block.page != "uploads.md"), {})
         equal(a.redis("MGET", "greeting", "order:17"), [b"hello", b"paid"])
     with checks.case("the daemon accepts each block of settings"):
         users, config = a.folder / "users.acl", a.folder / "example.toml"

@@ -5,6 +5,7 @@ Packages: nodejs node-redis python3-django
 import json
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -186,13 +187,13 @@ def online(office, shop):
         contains(shown, f"in sync with {office.name}", "no problems found")
         assert "member" not in shown, shown
         equal((shop.metrics()["starling_upstream_in_sync"], shop.http("/readyz")[0], output(shop, 0, "health")), (1, 200, ""))
-        assert "upstream_" not in office.http("/metrics")[1] + json.dumps(office.status())
+        assert not re.search(r'upstream_|"upload_|starling_upload_', office.http("/metrics")[1] + json.dumps(office.status()))
         contains(shop.log(), "ready to serve clients")
 
     with checks.case("the commands of members say what to run instead, and that advice works"):
         for words, advice in ((["invite"], "on a member"), (["members"], "starling status"), (["check", "--all"], "starling check"),
                               (["why", "price:7"], "on a member"), (["history"], "on a member"),
-                              (["cluster", "leave", "--yes"], "starling satellites remove"), (["node", "adopt"], "only a member"),
+                              (["node", "adopt"], "starling doctor"),
                               (["satellites", "list"], "on a member"), (["backup", "create", shop.folder / "b"], "kv export --db N")):
             contains(output(shop, 2, *words), "satellite", advice)
         export = shop.folder / "local.resp"

@@ -110,7 +110,7 @@ def accidents():
     with checks.case("a satellite that is enrolled in a scope that mirrors its local database waits for another --db"):
         office.cli("satellites", "scopes", "set", "tills", "--read", "price:", "--db", 1, check=True)
         output(till, 2, "join", office.satellite_invitation("tills", "--name", "t1"), "--timeout", "5s")
-        await_advice(till, "holds this satellite's own keys", "another --db")
+        await_advice(till, "keys that this satellite has written itself", "another --db")
         office.cli("satellites", "scopes", "set", "tills", "--read", "price:", "--yes", check=True)
         till.wait_satellite(state="in_sync", scope="tills")
 

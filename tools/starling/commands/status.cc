@@ -351,7 +351,7 @@ The first line is a verdict:
   PROBLEM     Something has failed, on this node or on another member.
   NOT READY   The node is not ready for clients, for example during its first sync.
 
-A satellite shows its scope, its upstream, the age of its data and its backlog instead of the members.
+Instead of the members, a satellite shows its scope, upstream, backlog and the age of its data.
 
 Exits with 0 whenever the node responds. In scripts, use starling health or starling check.
 )"};
