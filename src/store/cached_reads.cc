@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
+#include <rocksdb/options.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -125,13 +126,26 @@ std::unique_ptr<rocksdb::Env> with_cached_reads(rocksdb::Env& env) {
   return rocksdb::NewCompositeEnv(std::make_shared<CachedFileSystem>(env.GetFileSystem()));
 }
 
-OnlyCachedReads::OnlyCachedReads(std::size_t& reads_left) {
+OnlyCachedReads::OnlyCachedReads(std::size_t& reads_left)
+    : reads_left_{reads_left}, reads_allowed_{reads_left} {
   STARLING_ASSERT(restriction.reads_left == nullptr);
   restriction = {&reads_left, false};
 }
 
 OnlyCachedReads::~OnlyCachedReads() { restriction = {}; }
 
+rocksdb::ReadOptions OnlyCachedReads::options() const {
+  rocksdb::ReadOptions options;
+  if (reads_left_ == 0) options.read_tier = rocksdb::kBlockCacheTier;
+  return options;
+}
+
 bool OnlyCachedReads::has_refused() const { return restriction.has_refused; }
+
+bool OnlyCachedReads::admit(core::BytesView value) const {
+  if (reads_left_ == reads_allowed_ || value.size() <= limits::cached_read_bytes_max) return true;
+  reads_left_ = 0;
+  return false;
+}
 
 }

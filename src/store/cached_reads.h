@@ -7,8 +7,11 @@
 #include <cstddef>
 #include <memory>
 
+#include "core/bytes.h"
+
 namespace rocksdb {
 class Env;
+struct ReadOptions;
 }
 
 namespace starling::store {
@@ -27,7 +30,17 @@ class OnlyCachedReads {
   OnlyCachedReads(const OnlyCachedReads&) = delete;
   OnlyCachedReads& operator=(const OnlyCachedReads&) = delete;
 
+  // With no reads left, these keep RocksDB to its own cache. That also holds for an Env that does
+  // not come from with_cached_reads().
+  rocksdb::ReadOptions options() const;
   bool has_refused() const;
+  // Whether the caller may keep a value that it has read. A small block may be a large value,
+  // compressed. Such a value is for a worker, whose callers account for it, and uses up all reads.
+  bool admit(core::BytesView value) const;
+
+ private:
+  std::size_t& reads_left_;
+  const std::size_t reads_allowed_;
 };
 
 }

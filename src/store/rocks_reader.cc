@@ -135,13 +135,12 @@ core::Result<ports::ReadResult> RocksReader::without_bytes(const rocksdb::Status
   return failure(status, path_);
 }
 
-std::optional<ports::Listing> RocksReader::list_in_memory(const core::Range& range,
-                                                          ports::ListOptions list_options) const {
+std::optional<ports::Listing> RocksReader::list_briefly(const core::Range& range,
+                                                        ports::ListOptions list_options,
+                                                        rocksdb::ReadOptions options) const {
   // Large values must be of the same instant as their heads.
   rocksdb::ManagedSnapshot instant{&db_};
-  rocksdb::ReadOptions options;
   options.snapshot = instant.snapshot();
-  options.read_tier = rocksdb::kBlockCacheTier;
   options.max_skippable_internal_keys = skipped_in_memory_max;
   auto listing = list(records, range, list_options, options);
   if (!listing || !listing->corrupt.empty()) return std::nullopt;

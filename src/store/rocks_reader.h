@@ -30,9 +30,10 @@ class RocksReader {
 
   core::Result<ports::ReadResult> look(core::BytesView key, ports::Want want,
                                        rocksdb::ReadOptions options) const;
-  // See ports::StoreView.
-  std::optional<ports::Listing> list_in_memory(const core::Range& range,
-                                               ports::ListOptions list_options) const;
+  // None after any error or damage, and if the range has many overwritten or removed records.
+  std::optional<ports::Listing> list_briefly(const core::Range& range,
+                                             ports::ListOptions list_options,
+                                             rocksdb::ReadOptions options) const;
   // Blocks. Visits every entry of the range without filling the cache.
   using Visit = std::function<void(core::BytesView key, core::BytesView value)>;
   core::Result<void> walk(Family family, const core::Range& range, const Visit& visit) const;

@@ -231,22 +231,12 @@ core::Result<void> check_alone(const RocksOptions& options) {
 // ---- reading ------------------------------------------------------------------------------------
 
 ports::ReadResult RocksStore::read(core::BytesView key, ports::Want want) const {
-  rocksdb::ReadOptions options;
-  options.read_tier = rocksdb::kBlockCacheTier;
-  auto found = impl_->reader->look(key, want, options);
-  if (found && found->presence == ports::Presence::not_in_memory && impl_->cached_reads_left > 0) {
-    const OnlyCachedReads reads{impl_->cached_reads_left};
-    found = impl_->reader->look(key, want, {});
-    // RocksDB may have done without a filter. Then a worker must load it for the next reads.
-    if (reads.has_refused()) return {ports::Presence::not_in_memory, {}};
-    // A small block may be a large value, compressed. The callers of fetch() account for those.
-    if (found && found->value_bytes() > limits::cached_read_bytes_max) {
-      impl_->cached_reads_left = 0;
-      return {ports::Presence::not_in_memory, {}};
-    }
-  }
-  // Other errors are reported by fetch, which can return them.
-  if (!found) return {ports::Presence::not_in_memory, {}};
+  const OnlyCachedReads reads{impl_->cached_reads_left};
+  auto found = impl_->reader->look(key, want, reads.options());
+  // Errors are reported by fetch, which can return them. After a refusal, RocksDB may have done
+  // without a filter. Then a worker must load it for the next reads.
+  if (!found || reads.has_refused() || !reads.admit(found->record.value))
+    return {ports::Presence::not_in_memory, {}};
   return *std::move(found);
 }
 
@@ -256,7 +246,12 @@ void RocksStore::allow_cached_reads(std::size_t blocks) {
 
 std::optional<ports::Listing> RocksStore::list_in_memory(const core::Range& range,
                                                          ports::ListOptions options) const {
-  return impl_->reader->list_in_memory(range, options);
+  const OnlyCachedReads reads{impl_->cached_reads_left};
+  // A refused read fails the listing. has_refused() would also count a harmless read-ahead.
+  auto listing = impl_->reader->list_briefly(range, options, reads.options());
+  const auto is_admitted = [&](const auto& one) { return reads.admit(one.record.value); };
+  if (listing && !std::ranges::all_of(listing->records, is_admitted)) return std::nullopt;
+  return listing;
 }
 
 core::Result<ports::ReadResult> RocksStore::fetch(core::BytesView key, ports::Want want) const {

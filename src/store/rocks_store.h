@@ -74,8 +74,8 @@ class RocksStore final : public ports::Store {
   core::Result<ports::PurgeCount> count_purgeable(core::Hlc horizon,
                                                   std::size_t keys_max) const override;
 
-  // Until the next call, read() may take this many blocks from the kernel's page cache. At first
-  // none.
+  // Until the next call, read() and list_in_memory() may take this many blocks from the kernel's
+  // page cache. At first none.
   void allow_cached_reads(std::size_t blocks);
 
   // Blocks. Copies the current store into a new directory. Files that no longer change are

@@ -131,6 +131,35 @@ TEST_CASE("the loop reads small blocks from the page cache, as many as it is all
   store.allow_cached_reads(100);
   CHECK(read(1000).presence == Presence::not_in_memory);
   CHECK(store.fetch(changes[1000].key, ports::Want::values)->record == changes[1000].after);
+
+  const auto list = [&](std::size_t at) {
+    return store.list_in_memory({changes[at].key, changes[at + 20].key},
+                                {ports::Want::values, 100, 100'000});
+  };
+  store.allow_cached_reads(0);
+  CHECK_FALSE(list(500).has_value());
+  store.allow_cached_reads(2);
+  CHECK_FALSE(list(500).has_value());
+  store.allow_cached_reads(100);
+  if (are_tables_in_page_cache(home.path())) CHECK(list(500).value().records.size() == 20);
+}
+
+TEST_CASE("the loop does not keep a large value that was compressed into a small block") {
+  RocksHome home;
+  const auto large = make_change("large", make_value(1, std::string(100'000, 'v')));
+  const auto neighbour = make_change("neighbour", make_value(2, make_noise(5000, 2)));
+  REQUIRE(home.store().write_blocking(batch_of({large, neighbour})).has_value());
+  home.chill();
+  home.chill();
+  auto& store = home.rocks();
+  REQUIRE(store.fetch(neighbour.key, ports::Want::values).has_value());  // Opens their blob file.
+  store.allow_cached_reads(100);
+  SUBCASE("from a read") {
+    CHECK(store.read(large.key, ports::Want::values).presence == Presence::not_in_memory);
+  }
+  SUBCASE("from a listing") {
+    CHECK_FALSE(store.list_in_memory(core::all_keys(), {ports::Want::values, 100, 1'000'000}));
+  }
 }
 
 TEST_CASE("a checkpoint copies a new log that gets its first write meanwhile") {
