@@ -260,6 +260,13 @@ rocksdb::ColumnFamilyOptions family_options(Family family, const Memory& memory,
     // The blocks of a compacted file leave the cache with it. Otherwise the flushes of a few busy
     // keys fill the cache with blocks that nobody can read. RocksDB suggests this number.
     options.uncache_aggressiveness = 300;
+    // In a small store the last level is also the first below level 0. RocksDB adds a level when
+    // the files exceed the base size. If only that made it compress them, they would shrink below
+    // the bound again, and the whole store would be rewritten in each form in turn.
+    options.bottommost_compression = rocksdb::kLZ4Compression;
+    // The last level gets no filters. They would be nine tenths of all, and in a large store they
+    // would evict the indexes. In return, looking for an absent key there costs a block.
+    options.optimize_filters_for_hits = true;
     // Most keys that are looked up are not in the memtable. A Bloom filter of 1/32 of its size, 25
     // bits for a small record, saves searching it.
     options.memtable_whole_key_filtering = true;

@@ -37,11 +37,12 @@ constexpr std::size_t batch_records = 1024;
 constexpr std::size_t batch_bytes = 1024 * 1024;
 
 std::unexpected<core::Error> no_space(const std::string& path) {
-  return core::fail(core::Errc::unavailable,
-                    "the store at " + path +
-                        " is damaged, and there is no space to repair it. A repair needs as much "
-                        "free space as the store occupies. Free up disk space without deleting any "
-                        "of the store's files, then restart");
+  return core::fail(
+      core::Errc::unavailable,
+      "the store at " + path +
+          " is damaged, and there is no space to repair it. A repair needs at least as much "
+          "free space as the store occupies. Free up disk space without deleting any "
+          "of the store's files, then restart");
 }
 
 std::unexpected<core::Error> failure(const std::string& path, const rocksdb::Status& status) {
