@@ -1,17 +1,18 @@
 #include "app/runtime/process.h"
 
+#include <fcntl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <csignal>
-#include <cstdio>
 #include <cstdlib>
+#include <cstring>
 #include <ctime>
-#include <memory>
 #include <string>
 #include <vector>
 
@@ -38,12 +39,14 @@ void mask_stop_signals(int how) {
 }
 
 std::uint64_t resident_bytes() {
-  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file{std::fopen("/proc/self/statm", "r"),
-                                                             std::fclose};
-  std::uint64_t total = 0;
-  std::uint64_t resident = 0;
-  if (!file || std::fscanf(file.get(), "%lu %lu", &total, &resident) != 2) return 0;
-  return resident * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
+  // The file stays open, because opening it took a fifth of the CPU time of an idle node.
+  static int file = -1;
+  if (file < 0) file = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+  std::array<char, 64> line{};
+  if (pread(file, line.data(), line.size() - 1, 0) <= 0) return 0;
+  const char* const second_field = std::strchr(line.data(), ' ');
+  if (second_field == nullptr) return 0;
+  return std::strtoull(second_field, nullptr, 10) * static_cast<std::uint64_t>(getpagesize());
 }
 
 // Without a thread of its own, jemalloc returns memory only while the process allocates: an idle

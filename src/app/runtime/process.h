@@ -9,7 +9,7 @@
 
 namespace starling::app {
 
-// Resident memory; 0 when it is unknown.
+// Resident memory; 0 when it is unknown. Only the event loop's thread may call this.
 std::uint64_t resident_bytes();
 // These two let the allocator give freed memory back to the system. Without jemalloc they do
 // nothing.

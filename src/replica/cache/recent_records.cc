@@ -11,6 +11,11 @@ namespace {
 
 // The table has one slot for this many bytes of the budget: records are rarely smaller.
 constexpr std::size_t bytes_per_slot = 128;
+// The first table has 256 KiB. It serves until the records have as much, which is before it is
+// full.
+constexpr std::size_t first_sets = 1024;
+// A larger table is made at the start. Clearing one of 8 MiB holds up the loop for milliseconds.
+constexpr std::size_t late_sets_max = 32 * 1024;
 // The allocator's average overhead for a block.
 constexpr std::size_t rounding_bytes = 12;
 // A record larger than 1/64 of the cache is not cached: it would evict too many others.
@@ -21,8 +26,15 @@ constexpr std::size_t evicted_bytes_per_step_max = 24 * 1024 * 1024;
 }
 
 RecentRecords::RecentRecords(std::size_t bytes_max)
-    : sets_(bytes_max / bytes_per_slot / Set::slots),
-      bytes_max_{bytes_max - sets_.size() * sizeof(Set)} {}
+    : sets_max_{bytes_max / bytes_per_slot / Set::slots},
+      sets_(sets_max_ > late_sets_max ? sets_max_ : std::min(sets_max_, first_sets)),
+      bytes_max_{bytes_max - sets_max_ * sizeof(Set)} {}
+
+void RecentRecords::grow_if_filled() {
+  if (sets_.size() == sets_max_ || bytes_ < first_sets * sizeof(Set)) return;
+  sets_ = std::vector<Set>(sets_max_);
+  bytes_ = 0;
+}
 
 // A cache that shrinks evicts many records at once. If it evicted one for each new one, the
 // allocator would put the new record into the slot that has just become free. The cache would stay
@@ -31,12 +43,12 @@ RecentRecords::RecentRecords(std::size_t bytes_max)
 // The remaining records are scattered, too: a twentieth of them keeps nearly all pages in use. So a
 // cache that must lose more than a quarter starts afresh. Its size is zero until it is empty.
 void RecentRecords::limit(std::size_t bytes_max) {
-  const auto table = sets_.size() * sizeof(Set);
+  const auto table = sets_max_ * sizeof(Set);
   const auto allowed = std::max(bytes_max, table) - table;
   const bool starts_afresh = bytes_max_ == 0 || allowed < bytes_ / 4 * 3;
   bytes_max_ = starts_afresh ? 0 : allowed;
   const auto excess = std::min(bytes_ - std::min(bytes_, bytes_max_), evicted_bytes_per_step_max);
-  evict_to_fit(std::max(excess, sets_.size() * Set::slots * bytes_per_slot / share_max));
+  evict_to_fit(std::max(excess, sets_max_ * Set::slots * bytes_per_slot / share_max));
   if (bytes_ == 0) bytes_max_ = allowed;
 }
 
@@ -146,6 +158,7 @@ void RecentRecords::prefetch(std::uint64_t hash, Lane lane) {
   const auto key_at = header.key_at();
   const auto bytes = key_at + key.size() + record.value.size();
 
+  grow_if_filled();
   auto& set = set_of(hash);
   auto slot = set.find(tag_of(hash));
   if (slot == Set::slots) {

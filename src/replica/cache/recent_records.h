@@ -1,7 +1,8 @@
 #pragma once
 // A set-associative cache of recently used records. A key's hash selects the only set that may hold
-// it. Each set is roughly in LRU order, and its last record is evicted first. The table never
-// grows, so calls are never delayed by rehashing.
+// it. Each set is roughly in LRU order, and its last record is evicted first. The table starts
+// small, so that a node with few records does not pay for it, and is replaced once by one of the
+// full size. That drops the records instead of rehashing them.
 
 #include <algorithm>
 #include <array>
@@ -89,10 +90,12 @@ class RecentRecords {
   static std::uint32_t tag_of(std::uint64_t hash) {
     return std::max(static_cast<std::uint32_t>(hash >> 32), std::uint32_t{1});
   }
+  void grow_if_filled();
   void clear(Set& set, std::size_t slot);
   // Evicts `bytes` of records if the cache is too large.
   void evict_to_fit(std::size_t bytes);
 
+  const std::size_t sets_max_;
   std::vector<Set> sets_;
   std::size_t bytes_max_;
   std::size_t bytes_ = 0;

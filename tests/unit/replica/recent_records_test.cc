@@ -131,6 +131,17 @@ TEST_CASE_FIXTURE(Fixture,
   CHECK(recent.bytes() > before / 4 * 3);
 }
 
+TEST_CASE("a large cache drops its first records once, and then has room for its whole budget") {
+  constexpr int records = 50'000;
+  RecentRecords recent{32 * 1024 * 1024};
+  for (int i = 0; i < records; ++i) recent.keep(key_of(i), holding(std::string(100, 'v')));
+  ports::ReadResult result;
+  int missing = 0;
+  for (int i = 0; i < records; ++i) missing += !recent.find(key_of(i), ports::Want::values, result);
+  CHECK(missing > 0);
+  CHECK(missing < 2500);
+}
+
 TEST_CASE("a cache of size zero keeps nothing") {
   RecentRecords recent{0};
   recent.keep({1, "k"}, holding("v"));
