@@ -27,6 +27,10 @@ inline constexpr std::size_t rumour_receipts_max = 32 * 1024;
 // A link's send window. The minimum takes half a second to send at 64 kbit/s.
 inline constexpr std::size_t send_window_least = 4 * 1024;
 inline constexpr std::size_t send_window_start = 16 * 1024;
+// A larger window shrinks to this size after a time without bursts (RFC 7661). If the line has
+// failed unnoticed, a whole window is delivered after the outage, even if it has been overwritten.
+inline constexpr std::size_t send_window_idle = 64 * 1024;
+inline constexpr auto send_window_idle_after = 10s;
 // Rumours may lengthen a link's round trip by this much plus half of the round-trip time. Repairs
 // and operator queries wait in the same queue.
 inline constexpr auto queue_delay = 250ms;

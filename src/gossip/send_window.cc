@@ -47,8 +47,11 @@ std::optional<RumourEcho> SendWindow::on_sent(std::size_t bytes, core::Instant n
   if (asked_.empty() && now < trusted_until_ && now >= sent_at_ + limits::behind_after) {
     arrived_ = sent_;
   }
+  if (now >= burst_at_ + limits::send_window_idle_after)
+    window_ = std::min<std::uint64_t>(window_, limits::send_window_idle);
   sent_at_ = now;
   sent_ += bytes;
+  if (sent_ - arrived_ >= limits::send_window_idle / 4) burst_at_ = now;
   if (unasked() >= window_ / 4 || (asked_.empty() && must_measure(now))) return ask(now);
   return std::nullopt;
 }

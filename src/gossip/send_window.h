@@ -65,6 +65,7 @@ class SendWindow {
   std::uint64_t window_ = limits::send_window_start;
   std::vector<Asked> asked_;
   core::Instant sent_at_{};
+  core::Instant burst_at_{};  // When a quarter of the idle window was last in flight.
   core::Instant trusted_until_{};
   core::Instant repeated_at_{};
   std::optional<core::Duration> round_trip_;

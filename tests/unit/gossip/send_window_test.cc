@@ -71,6 +71,17 @@ TEST_CASE("the send window recovers from lost echoes") {
   CHECK(link.run(10s) >= 85);
 }
 
+TEST_CASE("a link that has been idle sends little into a line that has failed") {
+  SaturatedLink link{1'250'000, 100ms};
+  link.run(5s);
+  for (const auto& [at, echo] : link.answers) link.window.on_answer(echo, at);
+  const auto now = link.now + limits::send_window_idle_after;
+  std::size_t sent = 0;
+  for (; link.window.has_capacity(now); sent += 1024) link.window.on_sent(1024, now);
+  CHECK(sent <= limits::send_window_idle);
+  CHECK(sent >= limits::send_window_idle - limits::send_window_least);
+}
+
 TEST_CASE("a link skips versions only for a while after it was full") {
   SaturatedLink link{125'000, 10ms};
   CHECK_FALSE(link.window.is_coalescing(link.now));
