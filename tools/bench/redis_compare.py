@@ -103,6 +103,7 @@ LOADS = {
     "GET": (KEYS, lambda _: ("-t", "get")),
     "EVALSHA": (KEYS, take_locks),
     "INCR": (KEYS, lambda _: ("INCR", "counter:__rand_int__")),
+    "INCR-cached": (SMALL, lambda _: ("INCR", "counter:__rand_int__")),
     "HSET": (SMALL, lambda client: on_hashes(client, "HSET", "field:3", "__rand_int__")),
     "SADD": (2_000_000_000, lambda _: ("SADD", f"set:{next(RUNS)}", "__rand_int__")),
     "ZADD": (KEYS, lambda _: ("ZADD", "scores", "__rand_int__", "player:__rand_int__")),
@@ -132,9 +133,10 @@ def main():
     parser.add_argument("--elements", type=int, default=1_000_000)
     parser.add_argument("--only", nargs="+", choices=[*LOADS, "alone", "beside"], metavar="ROW",
                         help=f"some of: {' '.join(LOADS)}; alone: one request at a time; beside: with the large hash")
+    parser.add_argument("--without-history", action="store_true", help='set history = "0"')
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
-            Cluster(pathlib.Path(folder, "cluster"), 1) as cluster, \
+            Cluster(pathlib.Path(folder, "cluster"), 1, {"history": "0"} if options.without_history else {}) as cluster, \
             redis_server(pathlib.Path(folder, "redis")) as redis:
         servers = {"starlingd": (cluster.nodes[0].redis_port, cluster.nodes[0].pid()), "redis-server": redis}
         for row in options.only or (*COMMANDS, "EVALSHA", "alone", *list(LOADS)[3:], "beside"):

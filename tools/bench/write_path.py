@@ -34,6 +34,7 @@ LOADS = {
     "INCR": Load("INCR counter:__rand_int__", 10_000),
     "SADD": Load("SADD set __rand_int__", ALL_NEW),
     "ZADD": Load("ZADD scores __rand_int__ player:__rand_int__", 10_000),
+    "XADD": Load("XADD stream * field " + "x" * 100, ALL_NEW),
     "SET-EX": Load(SET + " EX 3600", 100_000),
     "SET-unpipelined": Load(SET, 100_000, 1),
     "SET-beyond-cache": Load(SET, 500_000),
