@@ -1,4 +1,5 @@
 """The default back end: nodes are processes that share the caller's network. Node i has the address 127.0.0.(101 + i)."""
+import contextlib
 import pathlib
 import socket
 import tempfile
@@ -20,6 +21,10 @@ class LoopbackNode(Node):
     def write_config(self, **changes):
         self.data_dir.mkdir(parents=True, exist_ok=True)
         super().write_config(**changes)
+
+    def entered(self):
+        """As for a node in a namespace. The caller is in this node's network already."""
+        return contextlib.nullcontext()
 
     def block(self, addresses):
         """Fails if a link starts at 127.0.0.1, because a partition between the nodes' addresses would not affect it."""

@@ -44,6 +44,7 @@ Usage: tools/dev [--preset asan|tsan] COMMAND [ARGUMENTS]
   fuzz [NAME...]            run all fuzzers, or some, and print their line coverage (--minutes N for each, --list)
   bench                     run the published benchmarks and update benchmarks.md and the README
   bench NAME...             run the benchmarks with these names or prefixes, or "all"
+  bench peers [OPTION...]   compare with NATS, Valkey and etcd; without options, update comparison.md (--help)
   bench against COMMIT      compare throughput and instructions per command with another commit;
                             exits with 1 if this build is slower (--peers, --sessions)
   tidy                      check the source rules and list the longest functions and files
@@ -287,6 +288,12 @@ bench_against() {
   isolated python3 tools/bench/against.py "$other_bin" "$@"
 }
 
+bench_peers() {
+  verb_build starlingd starling starling_bench_load || return
+  need_packages_of "$top/tools/bench/peers.py"
+  isolated python3 "$top/tools/bench/peers.py" "$@"
+}
+
 verb_bench() {
   if [ "${1:-}" = against ]; then
     shift
@@ -294,6 +301,7 @@ verb_bench() {
     return
   fi
   step_release_rocksdb
+  case "$*" in "peers -"*) shift && bench_peers "$@"; return ;; esac
   if [ $# = 0 ]; then
     build_stage "building" release starlingd starling starling_sim starling_bench_reconcile
     need_packages_of "$top/tools/manual/benchmarks.py"
@@ -313,12 +321,14 @@ verb_bench() {
     name=$(basename "$program" .py)
     name=${name#starling_bench_}
     case $name in against | sessions) continue ;; esac # These need another build.
+    [ "$name" != load ] || continue                     # It needs a server.
     [ -e "$program" ] && is_wanted "$name" "$@" || continue
     ran=yes
     say "bench $name"
     case $name in write_path | satellites) need_packages valgrind ;; esac
     [ "$name" != line ] || { need_packages_of "$program"; fetch; }
     case $program in
+      */peers.py) bench_peers || failed="$failed $name" ;;
       *.py) isolated python3 "$program" || failed="$failed $name" ;;
       *) "$program" || failed="$failed $name" ;;
     esac

@@ -112,4 +112,5 @@ nav:
       - reference/metrics.md
       - reference/limits.md
       - reference/benchmarks.md
+      - reference/comparison.md
       - founding.md

@@ -44,8 +44,8 @@ def plot(results, path):
     for panel, row in zip(panels.flat, rows):
         widths = [amounts.get(row, 0) for amounts in results.values()]
         bars = panel.barh(list(results), widths, color=colours)
-        panel.bar_label(bars, [amount_text(width) if width else "not measured" for width in widths], padding=3)
-        panel.set(xticks=[], xlim=(0, 1.2 * max(widths)))
+        panel.bar_label(bars, [amount_text(amounts[row]) if row in amounts else "not measured" for amounts in results.values()], padding=3)
+        panel.set(xticks=[], xlim=(0, 1.2 * max(widths) or 1))
         panel.set_title("{} ({})".format(*row), loc="left", fontsize=9, fontweight="bold")
         panel.spines[["top", "right", "bottom"]].set_visible(False)
     for panel in panels.flat[len(rows):]:

@@ -158,9 +158,9 @@ class Valkey(System):
 class NatsClient:
     """Translates Redis writes for a key-value bucket. Each field and each stream entry becomes a key."""
 
-    def __init__(self, host, inbox):
+    def __init__(self, host, inbox, port=4222):
         with host.entered():
-            self.socket = socket.create_connection(("127.0.0.1", 4222), TIMEOUT)
+            self.socket = socket.create_connection(("127.0.0.1", port), TIMEOUT)
         self.reader, self.inbox, self.entry_ids = self.socket.makefile("rb"), f"_INBOX.{inbox}", itertools.count(1)
         self.socket.sendall(f'CONNECT {{"verbose":false}}\r\nSUB {self.inbox} 1\r\n'.encode())
 
@@ -192,6 +192,8 @@ class Nats(System):
     """A leaf node that mirrors a JetStream key-value bucket."""
     BUCKET = {"name": "KV_data", "max_msgs_per_subject": 1, "storage": "file", "discard": "new", "allow_direct": True,
               "allow_rollup_hdrs": True, "deny_delete": True}
+    ORIGIN = BUCKET | {"subjects": ["$KV.data.>"]}
+    MIRROR = BUCKET | {"mirror": {"name": "KV_data", "external": {"api": "$JS.office.API"}}, "mirror_direct": True}
 
     def title(self):
         return f"NATS {version_of('nats-server')}"
@@ -217,10 +219,10 @@ class Nats(System):
         return self.start(self.shop, "shop", {"remotes": [{"url": f"tls://{self.office.address}:7422", "tls": self.tls()}]}, stream)
 
     def start_office(self):
-        self.writer = self.start_hub(self.BUCKET | {"subjects": ["$KV.data.>"]})
+        self.writer = self.start_hub(self.ORIGIN)
 
     def start_shop(self):
-        self.reader = self.start_leaf(self.BUCKET | {"mirror": {"name": "KV_data", "external": {"api": "$JS.office.API"}}, "mirror_direct": True})
+        self.reader = self.start_leaf(self.MIRROR)
 
     def has_arrived(self, sets):
         office, shop = (client.request("INFO", "KV_data")["state"] for client in (self.writer, self.reader))
