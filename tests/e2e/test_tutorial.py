@@ -25,6 +25,8 @@ VARYING = re.compile(r"\d\d:\d\d:[\d.]+|(?:[\d.,]+ (?:ms|s|min|B|[KMGT]iB)\b ?)+
 REPEATABLE = re.compile(r"\w+ (status|check .*)\n")
 # A join prints this if it takes more than a few seconds, as it may on a busy machine.
 SLOW_JOIN = re.compile(r"^the inviting member has not responded yet; .*\n", re.M)
+# A join reports its progress if the download takes more than a moment.
+PROGRESS = re.compile(r"^first (download|sync): .*\n", re.M)
 
 
 class Shell:
@@ -63,6 +65,7 @@ def steps():
 
 
 def stable_words(output):
+    output = PROGRESS.sub("", output)
     if IS_UNTIMED:
         output = SLOW_JOIN.sub("", output)
     return VARYING.sub(" _ ", re.sub(r"\S*/tmp\.\w+", "DIR", output)).split()

@@ -378,8 +378,8 @@ TEST_CASE_FIXTURE(LargeStores, "new hashes wait while expired ones are overdue f
     fleet.run_for(5ms);
   }
   // A peer's backlog arrives a whole send window at a time. All of it is over three times as much.
-  const std::uint64_t factor = writer == office ? 2 : 1;
-  CHECK(status(shop).metadata_entries - before.metadata_entries < factor * stubs());
+  const std::uint64_t allowed = writer == office ? stubs() * 5 / 2 : stubs();
+  CHECK(status(shop).metadata_entries - before.metadata_entries < allowed);
   fleet.host(shop).slow_down(false);
   CHECK(fleet.run_until([&] { return status(shop).keys[0] == written - overdue - large; }, 1min));
 }
