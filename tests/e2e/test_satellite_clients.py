@@ -193,7 +193,7 @@ def online(office, shop):
     with checks.case("the commands of members say what to run instead, and that advice works"):
         for words, advice in ((["invite"], "on a member"), (["members"], "starling status"), (["check", "--all"], "starling check"),
                               (["why", "price:7"], "on a member"), (["history"], "on a member"),
-                              (["node", "adopt"], "starling doctor"),
+                              (["node", "adopt"], "is not waiting for a member's data"),
                               (["satellites", "list"], "on a member"), (["backup", "create", shop.folder / "b"], "kv export --db N")):
             contains(output(shop, 2, *words), "satellite", advice)
         export = shop.folder / "local.resp"

@@ -25,8 +25,8 @@ VARYING = re.compile(r"\d\d:\d\d:[\d.]+|(?:[\d.,]+ (?:ms|s|min|B|[KMGT]iB)\b ?)+
 REPEATABLE = re.compile(r"\w+ (status|check .*)\n")
 # A join prints this if it takes more than a few seconds, as it may on a busy machine.
 SLOW_JOIN = re.compile(r"^the inviting member has not responded yet; .*\n", re.M)
-# A join reports its progress if the download takes more than a moment.
-PROGRESS = re.compile(r"^first (download|sync): .*\n", re.M)
+# A satellite's join reports its progress if the download takes more than a moment.
+PROGRESS = re.compile(r"^first download: .*\n", re.M)
 
 
 class Shell:
