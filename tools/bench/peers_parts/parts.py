@@ -18,7 +18,7 @@ OPERATIONS = {"get": "read", "put": "write"}
 
 # Durations, as multiples of --seconds. The comments assume its default of 2.
 WARM_UP, ONE_CLIENT, MEMORY_DELAY, WEAR = 0.25, 0.5, 1.5, 10
-IDLE_DELAY, IDLE_RUN = 35, 6  # Starling rests after a minute.
+IDLE_DELAY, IDLE_RUN = 50, 6  # Starling rests after 90 s.
 DEVICE_DELAY = 80  # NATS saves its index up to 150 s after the last write, which is not a cost of idling.
 DEVICE_RUN = 300  # A resting Starling syncs once in ten minutes.
 
