@@ -11,10 +11,9 @@ namespace {
 
 // The table has one slot for this many bytes of the budget: records are rarely smaller.
 constexpr std::size_t bytes_per_slot = 128;
-// The first table has 256 KiB. It serves until the records have as much, which is before it is
-// full.
+// The first table takes 256 KiB. The full table replaces it once the records take as much memory.
 constexpr std::size_t first_sets = 1024;
-// A larger table is made at the start. Clearing one of 8 MiB holds up the loop for milliseconds.
+// A full table above 8 MiB is allocated at startup, because clearing it later would stall the loop.
 constexpr std::size_t late_sets_max = 32 * 1024;
 // The allocator's average overhead for a block.
 constexpr std::size_t rounding_bytes = 12;
