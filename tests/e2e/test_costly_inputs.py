@@ -1,7 +1,6 @@
 """Inputs that are made to cost a node much memory or processor time. They are too long, or too many, for a fuzzer."""
 import contextlib
 import json
-import os
 import pathlib
 import string
 import sys
@@ -21,16 +20,11 @@ FAILS_AFTER_7_MB = """
 checks = Checks()
 
 
-def processor_seconds(node):
-    fields = pathlib.Path(f"/proc/{node.pid()}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
 def cost_of_precedent(node, value):
-    before = processor_seconds(node)
+    before = node.processor_seconds()
     with contextlib.suppress(ReplyError), Connection(node.socket_path, 120) as operator:
         operator.command("STARLING", "CONFLICTS", "TEST", json.dumps(value))
-    return processor_seconds(node) - before
+    return node.processor_seconds() - before
 
 
 def transaction(client, commands):

@@ -199,9 +199,7 @@ class Customer:
 
 
 def processor_seconds(nodes):
-    ticks = sum(int(number) for node in nodes
-                for number in pathlib.Path(f"/proc/{node.pid()}/stat").read_text().rpartition(")")[2].split()[11:13])
-    return ticks / os.sysconf("SC_CLK_TCK")
+    return sum(node.processor_seconds() for node in nodes)
 
 
 def shown(node):

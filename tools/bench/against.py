@@ -24,6 +24,7 @@ sys.path.append(str(TOP / "tools/harness"))
 sys.path.append(str(TOP / "tools/bench"))
 from cluster import Cluster, wait_until  # noqa: E402
 from redis_compare import row_of_benchmark  # noqa: E402
+from support import status_field  # noqa: E402
 
 COMMANDS = {**{name: ("-t", name) for name in ("SET", "GET", "INCR", "HSET")}, "HGET": ("HGET", "myhash", "element:__rand_int__")}
 LOADS = [(name + how, command, options) for how, options in (("", ()), (", pipelined", ("-P", "16"))) for name, command in COMMANDS.items()]
@@ -95,7 +96,7 @@ def hub_kib_per_link(build, settings):
             cluster.wait_equal()
             wait_until(lambda: sum(one["linked"] for one in hub.members().values()) == spokes, 60, "a link to each spoke")
             time.sleep(25)  # A metered link acknowledges writes with its next heartbeat.
-            resident.append(int(re.search(r"RssAnon:\s*(\d+)", pathlib.Path(f"/proc/{hub.pid()}/status").read_text())[1]))
+            resident.append(status_field(hub.pid(), "RssAnon"))
         return (resident[1] - resident[0]) / (MANY_SPOKES - FEW_SPOKES)
 
 

@@ -14,15 +14,15 @@ import time
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 from cluster import Cluster, wait_until  # noqa: E402
-from redis_compare import fill, measure, processor_seconds  # noqa: E402
+from redis_compare import fill, measure  # noqa: E402
 
 
 def wait_quiet(node):
     """Until the node has compacted and swept what was written: it uses a twentieth of a core at most."""
     def is_quiet():
-        before = processor_seconds(node.pid())
+        before = node.processor_seconds()
         time.sleep(2)
-        return processor_seconds(node.pid()) - before <= 0.1
+        return node.processor_seconds() - before <= 0.1
     wait_until(is_quiet, 300, f"{node.name} is quiet")
 
 

@@ -39,11 +39,6 @@ def load(node, numbers, *options):
         sys.exit("redis-cli --pipe has failed")
 
 
-def processor_seconds(node):
-    threads = pathlib.Path(f"/proc/{node.pid()}/task").glob("*/schedstat")
-    return sum(int(thread.read_text().split()[0]) for thread in threads) / 1e9
-
-
 def measure(node, keys, lasting, watch=None):
     """Lets `keys` keys expire beside `lasting` others. Returns the microseconds of processor time per expired key, and what
     `watch().stop()` returns when they are gone; `watch` is called when the first key is about to expire."""
@@ -51,18 +46,18 @@ def measure(node, keys, lasting, watch=None):
     load(node, range(keys), b"PX", b"%d" % LIFE_MS)
     wait_until(lambda: node.status()["settling_versions"] == 0, 60, "everything is settled", 0.5)
     before = node.status()["counters"]["purged"]
-    began, used = time.monotonic(), processor_seconds(node)
+    began, used = time.monotonic(), node.processor_seconds()
     if before > 0:
         sys.exit("the first keys were purged before the last ones were loaded: load fewer")
     watching = watch() if watch else None
     wait_until(lambda: node.status()["counters"]["purged"] >= keys, 120 + keys / 5000,
                lambda: f"purged: {node.status()['counters']['purged']} of {keys}", 1)
-    lasted, used = time.monotonic() - began, processor_seconds(node) - used
+    lasted, used = time.monotonic() - began, node.processor_seconds() - used
     seen = watching.stop() if watching else None
     watching = watch() if watch else None  # What it asks for costs time, too.
-    idle = processor_seconds(node)
+    idle = node.processor_seconds()
     time.sleep(IDLE_SECONDS)
-    idle = (processor_seconds(node) - idle) / IDLE_SECONDS
+    idle = (node.processor_seconds() - idle) / IDLE_SECONDS
     if watching:
         watching.stop()
     return (used - idle * lasted) / keys * 1e6, seen

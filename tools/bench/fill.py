@@ -20,7 +20,6 @@ sys.path.append(str(TOP / "tools/bench"))
 from cluster import Cluster, wait_until  # noqa: E402
 from expiry import encode, name_of  # noqa: E402
 from other_client import OtherClient  # noqa: E402
-from redis_compare import processor_seconds  # noqa: E402
 from repair import OPERATIONS_PER_SECOND, use  # noqa: E402
 
 CLIENTS = 50
@@ -36,9 +35,9 @@ def load(node, records):
 
 def wait_idle(node):
     def is_idle():
-        before = processor_seconds(node.pid())
+        before = node.processor_seconds()
         time.sleep(1)
-        return processor_seconds(node.pid()) - before < 0.05
+        return node.processor_seconds() - before < 0.05
 
     wait_until(is_idle, 600, f"the end of the compactions of {node.name}")
 
@@ -58,7 +57,7 @@ def metric(node, part):
 def fill(cluster, records, has_clients):
     sender, receiver = cluster.nodes
     wait_idle(sender.start().wait_ready(300))
-    spent_before = processor_seconds(sender.pid())
+    spent_before = sender.processor_seconds()
     clients = has_clients and OtherClient(sender.redis_port, lambda _, is_over: use(AnyConnection(sender), is_over))
     began = time.monotonic()
     receiver.start().wait_ready().cli("redis", "STARLING", "JOIN", sender.invitation(), check=True)
@@ -69,7 +68,7 @@ def fill(cluster, records, has_clients):
     took = time.monotonic() - began
     p99 = f"; p99 latency {clients.stop()[0]:.1f} ms ({CLIENTS} clients, {OPERATIONS_PER_SECOND:,} commands/s)" if clients else ""
     wait_idle(receiver)
-    spent = [1e6 / records * seconds for seconds in (processor_seconds(sender.pid()) - spent_before, processor_seconds(receiver.pid()))]
+    spent = [1e6 / records * seconds for seconds in (sender.processor_seconds() - spent_before, receiver.processor_seconds())]
     text = (f"{took:.1f} s; per record: {spent[0]:.1f} µs CPU on the sender, {spent[1]:.1f} µs on the receiver, "
             f"{metric(sender, 'peer_bytes_total') / records:.0f} bytes; "
             f"peak memory {sender.peak_bytes() >> 20} and {receiver.peak_bytes() >> 20} MiB{p99}")

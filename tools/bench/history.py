@@ -20,7 +20,7 @@ import time
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from cluster import Cluster, wait_until  # noqa: E402
 from disk_writes import written_by  # noqa: E402
-from redis_compare import processor_seconds, row_of_benchmark  # noqa: E402
+from redis_compare import row_of_benchmark  # noqa: E402
 from resp import Connection  # noqa: E402
 from speed import Table  # noqa: E402
 
@@ -61,12 +61,12 @@ def pipelined(table, options):
 def expiring(table, options):
     parts = int(300 * options.scale)
     with two_nodes() as nodes, nodes[0].connect(60) as on, nodes[1].connect(60) as off:
-        before = [processor_seconds(node.pid()) for node in nodes]
+        before = [node.processor_seconds() for node in nodes]
         for part in range(parts):
             for client in (on, off):
                 client.pipeline([("SET", f"key:{part}:{number}", VALUE, "PX", 2000) for number in range(1000)])
         wait_until(lambda: all(node.status()["counters"]["purged"] >= parts * 1000 for node in nodes), 120, "the purge", 1)
-        used = [processor_seconds(node.pid()) - earlier for node, earlier in zip(nodes, before)]
+        used = [node.processor_seconds() - earlier for node, earlier in zip(nodes, before)]
         table.row("processor time of a string that expires, against without", used[0] / used[1], 1.05)
 
 

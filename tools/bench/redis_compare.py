@@ -15,7 +15,6 @@ import contextlib
 import csv
 import io
 import itertools
-import os
 import pathlib
 import socket
 import statistics
@@ -27,6 +26,7 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 from cluster import Cluster, wait_until  # noqa: E402
 from resp import Connection  # noqa: E402
+from support import processor_seconds  # noqa: E402
 
 REDIS_PORT = 6479
 COMMANDS = ("SET", "GET")
@@ -54,11 +54,6 @@ def redis_server(folder, *options):
     finally:
         server.terminate()
         server.wait()
-
-
-def processor_seconds(pid):
-    user, system = pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:13]
-    return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
 
 
 def row_of_benchmark(port, requests, *more, keys=KEYS):

@@ -114,9 +114,9 @@ def measure_fleet(options, row):
         crowd = Crowd(cluster.binary("starling_bench_satellites"), invitation, crowded)
         try:
             row("all have enrolled and downloaded after, seconds", seconds_until(are_all_in_sync, "the downloads"))
-            busy = expiry.processor_seconds(office)
+            busy = office.processor_seconds()
             with_all = cost_of(shops[0])
-            row("the idle office, percent of a core", (expiry.processor_seconds(office) - busy) / IDLE * 100)
+            row("the idle office, percent of a core", (office.processor_seconds() - busy) / IDLE * 100)
             row("an idle satellite's traffic, MB a month", with_all[0] * 30 * 86400 / IDLE / 1e6, 50)
             for what, few, many in zip(("traffic", "memory", "files"), with_ten, with_all):
                 row(f"a satellite's {what} with {options.satellites} satellites, divided by that with 10", many / few, 1.1)

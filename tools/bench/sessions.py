@@ -25,7 +25,7 @@ sys.path.append(str(TOP / "tools/harness"))
 sys.path.append(str(TOP / "tools/bench"))
 from against import in_pairs  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from expiry import encode, name_of, processor_seconds  # noqa: E402
+from expiry import encode, name_of  # noqa: E402
 from shifted_clock import Clock, Timeline  # noqa: E402
 from support import BIN  # noqa: E402
 
@@ -98,7 +98,7 @@ class Contender:
         return Burst(lasted, *(now - then for now, then in zip(self.used(), before)))
 
     def used(self):
-        return [processor_seconds(node) if node.is_running() else 0 for node in self.cluster.nodes]
+        return [node.processor_seconds() if node.is_running() else 0 for node in self.cluster.nodes]
 
     def wait_for_peer(self):
         if self.peer.is_running():

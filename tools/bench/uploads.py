@@ -20,7 +20,6 @@ import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from cluster import Cluster  # noqa: E402
-from expiry import processor_seconds  # noqa: E402
 from namespaces import Namespaces  # noqa: E402
 from satellites import Scorecard, seconds_until  # noqa: E402
 from support import HarnessError  # noqa: E402
@@ -50,7 +49,7 @@ def measure_fields(figures, sizes=(10, 100_000), rounds=7, writes=100):
     dice = random.Random(1)
     with shop_on_a_line(0.002, 12_500_000) as (office, shop, line), shop.connect(600) as till:
         def counters():
-            return sum(line.traffic()), processor_seconds(shop), processor_seconds(office)
+            return sum(line.traffic()), shop.processor_seconds(), office.processor_seconds()
 
         def cost_of(size):
             key, before = f"stock:shop:{size:06}", counters()
@@ -154,9 +153,9 @@ def measure_load(figures, office, crowd):
     for command, what in ("order", "an order"), ("sell", "an order and a field"):
         with crowd.doing(command):
             time.sleep(3)
-            used, uploads, began = processor_seconds(office), crowd.totals["uploads"], time.monotonic()
+            used, uploads, began = office.processor_seconds(), crowd.totals["uploads"], time.monotonic()
             time.sleep(WINDOW)
-            used, uploads, took = processor_seconds(office) - used, crowd.totals["uploads"] - uploads, time.monotonic() - began
+            used, uploads, took = office.processor_seconds() - used, crowd.totals["uploads"] - uploads, time.monotonic() - began
         figures.add(f"uploads of {what}, per second", uploads / took)
         figures.add("    1,000 a second take, percent of a core", 100 * 1000 * used / uploads, 50)
 

@@ -15,7 +15,7 @@ import tempfile
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "harness"))
 from cluster import Cluster, wait_until  # noqa: E402
-from redis_compare import processor_seconds, row_of_benchmark  # noqa: E402
+from redis_compare import row_of_benchmark  # noqa: E402
 
 RULES = "on >secret ~cart:* ~jobs ~key:* db=0 +@read +@write +@connection -@dangerous +config|get"
 
@@ -27,9 +27,9 @@ def measure(node, command, requests, users_file):
     node.kill(signal.SIGHUP)
     wait_until(lambda: node.log().count("configuration reloaded") > reloads, 10, "the reload")
     login = ("--user", "till-200", "-a", "secret") if users_file else ()
-    before = processor_seconds(node.pid())
+    before = node.processor_seconds()
     row = row_of_benchmark(node.redis_port, requests, "-P", "16", "-t", command, *login)
-    return float(row["rps"]), (processor_seconds(node.pid()) - before) / requests * 1e6
+    return float(row["rps"]), (node.processor_seconds() - before) / requests * 1e6
 
 
 def main():

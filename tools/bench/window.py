@@ -17,7 +17,6 @@ import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "harness"))
 from cluster import Cluster, wait_until  # noqa: E402
-from expiry import processor_seconds  # noqa: E402
 from resp import encode  # noqa: E402
 
 RATIO_MIN = 0.9
@@ -85,8 +84,8 @@ class Comparison:
     def report(self):
         await_purge(self.zero, 0)
         await_purge(self.full, 1)
-        full = (processor_seconds(self.full) - self.seconds_of_download) / self.operations * 1e6
-        zero = processor_seconds(self.zero) / self.operations * 1e6
+        full = (self.full.processor_seconds() - self.seconds_of_download) / self.operations * 1e6
+        zero = self.zero.processor_seconds() / self.operations * 1e6
         ratio = statistics.median(ours / theirs for ours, theirs in self.rates)
         peak = self.full.peak_bytes() >> 20
         print(f"{self.workload.__name__}: {statistics.median(rate for rate, _ in self.rates):,.0f} a second, {ratio:.2f} x (aim: at least {RATIO_MIN}); "
@@ -94,12 +93,12 @@ class Comparison:
         return ratio >= RATIO_MIN and peak <= MEMORY_MIB
 
     def download(self):
-        began, seconds_before = time.monotonic(), processor_seconds(self.full)
+        began, seconds_before = time.monotonic(), self.full.processor_seconds()
         self.newcomer.start(peers__join=self.full.invitation()).wait_ready(300)
         received = self.newcomer.status()["counters"]["peer_bytes_in"]
         print(f"{self.workload.__name__}: a new host receives {received / 2**20:.1f} MiB, and is ready after {time.monotonic() - began:.0f} s")
         self.newcomer.kill()
-        self.seconds_of_download = processor_seconds(self.full) - seconds_before
+        self.seconds_of_download = self.full.processor_seconds() - seconds_before
         wait_until(lambda: self.full.cli("cluster", "forget", self.newcomer.name, "--yes").returncode == 0, 60, "the removal of the new host", 1)
 
 

@@ -10,7 +10,7 @@ import subprocess
 
 import firewall
 from resp import Connection
-from support import HarnessError, run, wait_until
+from support import HarnessError, processor_seconds, run, status_field, wait_until
 from timing import stretched
 
 REDIS_PORT, HTTP_PORT, PEER_PORT = 7379, 7380, 7381
@@ -311,5 +311,7 @@ class Node:
         """The largest resident memory since the start, or since the last reset."""
         if reset:
             pathlib.Path(f"/proc/{self.pid()}/clear_refs").write_text("5")
-        status = pathlib.Path(f"/proc/{self.pid()}/status").read_text()
-        return int(status.split("VmHWM:")[1].split()[0]) * 1024
+        return status_field(self.pid(), "VmHWM") * 1024
+
+    def processor_seconds(self):
+        return processor_seconds(self.pid())

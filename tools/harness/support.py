@@ -1,4 +1,4 @@
-"""Paths, the harness's error type, and helpers that run commands and wait for conditions."""
+"""Paths, the harness's error type, and helpers that run commands, observe processes and wait for conditions."""
 import os
 import pathlib
 import shlex
@@ -39,6 +39,16 @@ def poll_pause(poll_seconds, waited_seconds):
     the others. That prolongs a wait by a tenth at most."""
     pause = min(20 * poll_seconds, waited_seconds / 10, POLL_PAUSE_MAX)
     return max(pause, POLL_PAUSE_MIN)
+
+
+def processor_seconds(pid):
+    """The processor time of all threads of a process, including those that have ended."""
+    return time.clock_gettime(~pid << 3 | 2)  # The clock of clock_getcpuclockid(3).
+
+
+def status_field(pid, name):
+    """A number from /proc/PID/status. Sizes are in KiB. `pid` may also be the id of a thread."""
+    return int(pathlib.Path(f"/proc/{pid}/status").read_text().split(f"\n{name}:")[1].split()[0])
 
 
 def run(*words, check=True, timeout=180, input=None, errors="replace", **options):

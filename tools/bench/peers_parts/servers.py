@@ -10,7 +10,7 @@ import time
 from line_parts import systems
 from loop_disk import LoopDisk
 from resp import ReplyError
-from support import HarnessError, run, wait_until
+from support import HarnessError, run, status_field, wait_until
 
 MIB = 1 << 20
 TIMEOUT = 600  # Seconds.
@@ -127,19 +127,18 @@ class Server:
 
     # ---- observations -------------------------------------------------------------------------
     def processor_seconds(self):
-        # The clock of clock_getcpuclockid(3). It counts nanoseconds, and includes threads that have ended.
-        return time.clock_gettime(~self.host.pid() << 3 | 2)
+        return self.host.processor_seconds()
 
     def wakeups(self):
         """For each thread, how often it has gone to sleep."""
         counts = {}
         for thread in pathlib.Path(f"/proc/{self.host.pid()}/task").iterdir():
             with contextlib.suppress(OSError):  # It has just ended.
-                counts[thread.name] = status_field(thread, "voluntary_ctxt_switches")
+                counts[thread.name] = status_field(thread.name, "voluntary_ctxt_switches")
         return counts
 
     def memory_mib(self, field):
-        return status_field(pathlib.Path(f"/proc/{self.host.pid()}"), field) / 1024
+        return status_field(self.host.pid(), field) / 1024
 
     def disk_mib(self):
         return int(run("du", "--summarize", "--block-size=1", self.host.data_dir, check=False).stdout.split()[0]) / MIB
@@ -148,10 +147,6 @@ class Server:
         """All that has reached the loop device, including what the kernel would have written later."""
         run("sync", "--file-system", self.disk.folder)
         return self.disk.written_bytes()
-
-
-def status_field(folder, name):
-    return int((folder / "status").read_text().split(f"\n{name}:")[1].split()[0])
 
 
 class Starling(Server):
