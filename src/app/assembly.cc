@@ -593,7 +593,7 @@ void Assembly::Impl::housekeep() {
   const auto error_bound = net::wall_clock_error_bound();
   driver->deliver(
       node::WallClockChecked{error_bound.has_value(), error_bound.value_or(core::Duration{})});
-  disk->probe();
+  disk->on_time();
   if (address.refresh()) announce_address();
   if (data_dir.copy_identity(node->roster(), *workers))
     secure_peers->invitations().on_roster_changed();

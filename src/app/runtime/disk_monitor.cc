@@ -11,6 +11,10 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr core::Duration low_disk_interval = 100ms;
+// A probe wakes two threads, so a node that writes nothing makes fewer. It does so only while
+// another program is unlikely to fill the disk in between.
+constexpr core::Duration idle_interval = 5s;
+constexpr std::uint64_t ample_bytes = std::uint64_t{1} << 30;
 // Between two calls of free_space(). After a long one, the disk belongs to others for as long,
 // unless clients wait for the space.
 constexpr core::Duration free_space_pause = 500ms;
@@ -40,6 +44,13 @@ bool DiskMonitor::is_alive() const {
          now - std::max(oldest_job, out_of_space_at_) < probe_timeout;
 }
 
+void DiskMonitor::on_time() {
+  const auto batches = parts_.driver.batches();
+  const bool has_written = std::exchange(batches_seen_, batches) != batches;
+  const bool is_due = parts_.loop.now().instant - probed_at_ >= idle_interval;
+  if (has_written || is_due || !has_ample_space_) probe();
+}
+
 void DiskMonitor::probe() {
   if (is_probing_) return;
   is_probing_ = submit_job(
@@ -67,6 +78,7 @@ void DiskMonitor::probe() {
 }
 
 void DiskMonitor::report(const store::DiskUse& disk) {
+  has_ample_space_ = disk.free_bytes >= disk.needed_bytes + ample_bytes;
   parts_.driver.deliver(node::DiskMeasured{disk.free_bytes, disk.total_bytes, disk.is_out_of_space,
                                            disk.needed_bytes, times_freed_, disk.history,
                                            disk.transient_bytes});

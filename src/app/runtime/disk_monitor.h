@@ -31,8 +31,8 @@ class DiskMonitor {
 
   // Blocks for the first measurement, without which the node would accept values on a full disk.
   void start();
-  // Measures on a worker. This also reserves disk space, and may start compactions.
-  void probe();
+  // Call it once a second.
+  void on_time();
   // Starts no further long jobs.
   void stop() { is_stopping_ = true; }
 
@@ -42,6 +42,8 @@ class DiskMonitor {
   bool is_out_of_space() const { return out_of_space_at_ >= probed_at_; }
 
  private:
+  // Measures on a worker. This also reserves disk space, and may start compactions.
+  void probe();
   void report(const store::DiskUse& disk);
   void trim_history();
   void free_space(std::uint64_t stale);
@@ -53,6 +55,8 @@ class DiskMonitor {
   core::Instant space_rests_until_{};
   std::uint64_t stale_seen_ = 0;  // See DiskUse::stale.
   std::uint64_t times_freed_ = 0;
+  std::uint64_t batches_seen_ = 0;
+  bool has_ample_space_ = false;
   bool is_probing_ = false;
   bool is_stopping_ = false;
   net::Timer timer_{parts_.loop, [this] { probe(); }};  // Runs while the disk is nearly full.

@@ -73,6 +73,7 @@ void Driver::perform_all(node::Effects effects) {
 }
 
 void Driver::perform(node::WriteBatch&& effect) {
+  ++batches_;
   batch_turn_ = node_.last_turn();
   if (!is_large(effect.changes)) {
     const auto outcome = store_.write(effect.changes);

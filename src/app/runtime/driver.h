@@ -65,6 +65,8 @@ class Driver {
     node_.handle(std::move(event), loop_.fresh_now());
   }
 
+  // The number of batches that the node has asked to write.
+  std::uint64_t batches() const { return batches_; }
   // The number of batches that the store has delayed.
   std::uint64_t stalls() const { return stalls_; }
   // When the oldest unfinished read, write or sync was given to a worker; none if there is none.
@@ -125,6 +127,7 @@ class Driver {
   Outlets outlets_;
   std::vector<node::Frame> frames_;  // Collected for one call of Outlets::frames.
   net::Timer timer_;
+  std::uint64_t batches_ = 0;
   std::uint64_t batch_turn_ = 0;          // The turn that ended with the newest batch.
   std::optional<node::Written> written_;  // See report_written().
   bool are_answers_due_ = false;          // The answers are sent before report_written().
