@@ -23,7 +23,7 @@ from procedures import BLOCKS, code_of  # noqa: E402
 from timing import stretched  # noqa: E402
 
 # These need packages, containers, a firewall or hosts to destroy. Each test names the headings of its blocks.
-ELSEWHERE = {"e2e/test_procedures.py": ("backup.md", "members.md"), "e2e/test_head_office.py": ("head-office.md",),
+ELSEWHERE = {"e2e/test_procedures.py": ("backup.md", "members.md", "removing-hosts.md"), "e2e/test_head_office.py": ("head-office.md",),
              "e2e/test_clock_ahead.py": ("members.md", "clocks.md"), "e2e/test_firewall.py": ("network.md",), "e2e/test_import_redis.py": ("from-redis.md",),
              "e2e/test_tokens.py": ("tokens.md",), "e2e/test_migration.py": ("upgrade.md",), "e2e/test_configuration.py": ("configuration.md",), "e2e/test_leave.py": ("removing-hosts.md",),
              "e2e/test_rebuilt_office.py": ("head-office.md",), "e2e/test_read_only_root.py": ("members.md",),

@@ -65,7 +65,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
         stolen = follow(hosts, "members.md", "Let a forgotten host return")
         expect([a, b, c], b"1", None, b"2")
     with checks.case("an expelled host cannot return with its invitation"):
-        follow(hosts, "members.md", "Expel a stolen host")
+        follow(hosts, "removing-hosts.md", "Expel a stolen host")
         destroy(c)
         refused = c.start().wait_ready().cli("join", stolen)
         equal(refused.returncode, 2)

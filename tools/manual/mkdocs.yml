@@ -60,7 +60,6 @@ nav:
       - Connect:
           - applications/clients.md
           - applications/users.md
-          - applications/programs.md
           - applications/from-redis.md
       - Store data:
           - applications/data-types.md
@@ -80,7 +79,6 @@ nav:
           - operations/satellites.md
           - operations/uploads.md
           - operations/tokens.md
-          - operations/founding.md
       - Plan:
           - operations/network.md
           - operations/bandwidth.md
