@@ -1,4 +1,4 @@
-"""Servers and tools from Debian on two hosts, with the configuration that the manual's programs.md gives for them.
+"""Servers and tools from Debian on two hosts, with the configuration that the manual's clients.md gives for them.
 
     programs.py [NAME...]      tools/dev test clients installs the packages
 
@@ -29,7 +29,7 @@ from procedures import code_of  # noqa: E402
 
 
 def from_manual(heading, language="text"):
-    return code_of("programs.md", heading, language)
+    return code_of("clients.md", heading, language)
 
 
 def write(host, name, text):
