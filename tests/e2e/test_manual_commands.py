@@ -125,8 +125,8 @@ def operations(a, b):
         type_in(a, "rules.md", "Apply a specification")
         type_in(a, "rules.md", "Signed reports")
     with checks.case("forecasts and tuning are shown"):
-        type_in(a, "forecasts.md", "Will the disk last until Monday?")
-        type_in(a, "forecasts.md", "What a node adjusts by itself")
+        type_in(a, "monitoring.md", "Forecasts")
+        type_in(a, "monitoring.md", "What a node adjusts by itself")
     with checks.case("evidence is made and verified"):
         def anchors():
             return json.loads(a.cli("audit", "anchors", "--json").stdout)

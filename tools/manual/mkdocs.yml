@@ -90,7 +90,6 @@ nav:
           - operations/monitoring.md
           - operations/differences.md
           - operations/troubleshooting.md
-          - operations/forecasts.md
       - Manage hosts:
           - operations/members.md
           - operations/removing-hosts.md
