@@ -90,7 +90,8 @@ const Gap* Ledger::gap_at(core::Cut cut, const std::vector<core::NodeId>& writer
   return found == gaps.end() ? nullptr : &*found;
 }
 
-// Numbers of 8 bytes: six fields, the lengths of the five lists, and their entries.
+// Numbers of 8 bytes: six fields, the lengths of five lists, and their entries. The rest are the
+// interruptions, which release 0.4 did not have.
 core::Bytes Ledger::encode() const {
   core::Bytes bytes;
   const auto put = [&](auto... numbers) { (core::append_little_endian(bytes, numbers, 8), ...); };
@@ -102,6 +103,7 @@ core::Bytes Ledger::encode() const {
     put(cuts.first.second, cuts.end.second, partner.value);
   for (const auto point : points) put(point.second);
   for (const auto& [timestamp, writer] : heard) put(timestamp.value, writer.value);
+  for (const auto& one : interruptions) put(one.cuts.first.second, one.cuts.end.second);
   return bytes;
 }
 
@@ -123,13 +125,15 @@ Ledger Ledger::decode(core::BytesView bytes) {
   const auto list_bytes = in.rest().size();
   // Larger counts could overflow the sum below.
   if (std::max({periods, gaps, outages, points, heard}) > list_bytes) return {};
-  if (list_bytes != 8 * (3 * (periods + gaps + outages) + points + 2 * heard)) return {};
+  const auto counted_bytes = 8 * (3 * (periods + gaps + outages) + points + 2 * heard);
+  if (list_bytes < counted_bytes || (list_bytes - counted_bytes) % (8 * 2) != 0) return {};
   while (periods-- > 0)
     ledger.periods.push_back({.cuts = read_cuts(in), .step_seconds = in.number()});
   while (gaps-- > 0) ledger.gaps.push_back({.writer = in.node_id(), .cuts = read_cuts(in)});
   while (outages-- > 0) ledger.outages.push_back({.cuts = read_cuts(in), .partner = in.node_id()});
   while (points-- > 0) ledger.points.push_back(in.cut());
   while (heard-- > 0) ledger.heard.push_back(in.stamp());
+  while (!in.rest().empty()) ledger.interruptions.push_back({read_cuts(in), {}});
   return ledger;
 }
 

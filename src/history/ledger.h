@@ -56,6 +56,9 @@ struct Ledger {
   std::vector<Period> periods{};  // Oldest first, and so are gaps and outages.
   std::vector<Gap> gaps{};
   std::vector<Outage> outages{};
+  // Times around a restart or the end of a link. Usually no write was missed, but one may have
+  // been.
+  std::vector<Outage> interruptions{};
   std::vector<core::Cut> points{};  // The restore points of which this node has heard in time.
   // For each writer, the timestamp up to which its gaps are noted. Origin zero: all other writers.
   std::vector<core::Stamp> heard{};

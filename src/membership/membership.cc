@@ -220,6 +220,7 @@ void Membership::apply(MemberUpdate update, core::Instant now, Effects& effects)
        (known->address != update.address && has_host(known->address) && has_host(update.address)));
   const auto gone_since = known != nullptr ? known->since : now;
   if (!table_.put(update, now)) return;
+  if (before) ++claims_replaced_;
   suspicions_.erase(update.id);
   if (update.state == MemberState::suspect) {
     const auto terms = suspicion_for(std::min(group_size(), suspicion_group_over_links), options_);

@@ -99,6 +99,9 @@ class Membership {
   // Ranges from 0 (healthy) to 7. A high value means that so many probes fail that this node may be
   // at fault, so it waits longer before suspecting others.
   std::int64_t poor_health() const { return poor_health_; }
+  // How often a claim about a known member has been replaced. Each restart of a member does that,
+  // and so does each suspicion.
+  std::uint64_t claims_replaced() const { return claims_replaced_; }
 
  private:
   struct Probe {
@@ -151,6 +154,7 @@ class Membership {
   std::optional<Probe> probe_;
   std::map<core::NodeId, Suspicion> suspicions_;  // One for each member in state suspect.
   std::uint32_t sequence_;
+  std::uint64_t claims_replaced_ = 0;
   core::Instant next_period_;
   std::int64_t poor_health_ = 0;  // 0 to health_multiplier_max - 1.
   bool must_object_ = false;      // The part being handled accuses this node.

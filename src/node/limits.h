@@ -215,6 +215,9 @@ inline constexpr auto undo_holds_history_for = 5min;
 inline constexpr std::uint64_t outage_cuts_min = 30;
 // One for each night that the history can reach. Beyond that, the closest two are merged.
 inline constexpr std::size_t outages_max = 32;
+// An interruption extends this far to both sides. A metered link can be dead for so long before it
+// is paused, and the members need no longer to repair what a restarted one had not sent.
+inline constexpr std::uint64_t interruption_margin_cuts = 60;
 
 // ---- synchronous replication -------------------------------------------------------------------
 // After this time all neighbours are asked to sync a write, not only the partner.

@@ -159,6 +159,7 @@ api::PastPage page_summary(const node::PastPage& past, core::Hlc now) {
   if (reach.seconds_ms || reach.hours_ms || reach.days_ms) report.reach.emplace(reach);
   if (page.query_error) report.reason = past_error(*page.query_error);
   if (!page.plans.empty()) report.counts = undo_counts(page.plans);
+  if (past.may_be_stale) report.may_be_stale = true;
   return report;
 }
 

@@ -1,6 +1,6 @@
 """Looking back and undoing on real nodes. The test types the commands that `starling` prints.
 
-    test_undo.py [PART ...] [--keys N]             parts: alone, types, refusals, small, pair, shops, three, five
+    test_undo.py [PART ...] [--keys N]             parts: alone, types, refusals, small, pair, shops, unnoticed, three, five
     test_undo.py --large [fields|flush] [--keys N]  DEL of 1,000,000 fields; FLUSHDB of 3,000,000 keys
 """
 import argparse
@@ -455,6 +455,31 @@ def shops():
             assert f"--by {shop2.name}" not in refused, refused
 
 
+def unnoticed():
+    with cluster_of(3) as cluster, checks.case("an undo warns of a write that a restart has hidden, and its advice recovers it"):
+        nodes = writer, other, shop = cluster.nodes
+        send(writer, ["SET tea 1"])
+        cluster.wait_equal()
+        since = moment_online(*nodes)
+        cluster.partition([shop.name], [writer.name])  # The shop keeps its other link, so it has no outage.
+        send(writer, ["SET tea 2"])
+        wait_until(lambda: other.redis("GET", "tea") == b"2", 60, "the write on the other member")
+        send(shop, ["DEL tea"])
+        until = moment(*nodes)
+        wait_until(lambda: writer.redis("GET", "tea") is None, 60, "the delete at the writer")
+        restart(writer)
+        cluster.heal()
+        cluster.wait_linked().wait_equal()
+        warned = run(shop, f"undo tea --since {since} --until {until} --by {shop.name} --yes")
+        equal(shop.redis("GET", "tea"), b"1")
+        contains(warned, "restores an OLDER value")
+        cluster.wait_equal()
+        listing, restoring = re.search(r"on each other member: starling (.*), then starling (.*)", warned).groups()
+        contains(run(writer, listing), "tea")
+        run(writer, restoring.replace("KEY", "tea"))
+        wait_until(lambda: shop.redis("GET", "tea") == b"2", 60, "the recovered write")
+
+
 def three():
     count = options.keys or (5_000 if IS_UNTIMED else 100_000)  # The size matters only for the time.
     keys = list(chunks(count, lambda n: [f"cart:{n}"]))
@@ -658,7 +683,7 @@ parser.add_argument("--large", action="store_true")
 parser.add_argument("--keys", type=int)
 parser.add_argument("--verbose", action="store_true", help="print each command with its output")
 options = parser.parse_args()
-parts = {part.__name__: part for part in ((fields, flush) if options.large else (alone, types, refusals, small, pair, shops, three, five))}
+parts = {part.__name__: part for part in ((fields, flush) if options.large else (alone, types, refusals, small, pair, shops, unnoticed, three, five))}
 if not options.parts and not options.large:
     # The parts mostly wait for the next second, so they run concurrently, each in its own network namespace.
     timed_parts = [] if IS_UNTIMED else ["three"]

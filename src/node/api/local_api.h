@@ -140,6 +140,8 @@ struct PastPage {
   // Null if the node refuses. Replies are copied, and a page is large.
   std::shared_ptr<const history::Page> page{};
   core::Hlc written{};  // The newest stamp that an undo has written for this page; zero: none.
+  // Of an undo: the node may have missed a write that a selected change has replaced.
+  bool may_be_stale = false;
 };
 
 using LocalReply =

@@ -1,21 +1,33 @@
 #include "node/context/outage_tracker.h"
 
 #include <algorithm>
+#include <functional>
 #include <ranges>
 #include <utility>
 
 #include "node/limits.h"
 
 namespace starling::node {
+namespace {
 
-void merge_closest_outages(history::Ledger& ledger, core::Cut now) {
-  auto& outages = ledger.outages;
+bool may_hide_write(const history::Selection& selection, const history::Outage& outage) {
+  if (selection.until < outage.cuts.first || selection.since >= outage.cuts.end) return false;
+  const bool selects_all_missed = selection.by.empty() && selection.since < outage.cuts.first;
+  // A member that replaces its own writes leaves a gap.
+  const bool would_show_as_gap = outage.partner && selection.by == std::vector{outage.partner};
+  return !selects_all_missed && !would_show_as_gap;
+}
+
+}
+
+void merge_closest_outages(std::vector<history::Outage>& outages,
+                           const std::vector<core::Cut>& points, core::Cut now) {
   const auto cost_of_merging = [&](std::size_t later) {
     const auto first = outages[later - 1].cuts.end;
     const auto end = std::max(first, outages[later].cuts.first);
     const auto is_between = [&](core::Cut point) { return first <= point && point < end; };
     const auto age = std::max(now, end).second - end.second + 1;
-    return std::pair{std::ranges::any_of(ledger.points, is_between),
+    return std::pair{std::ranges::any_of(points, is_between),
                      (end.second - first.second) * 1'000'000 / age};
   };
   const auto later = std::ranges::min(std::views::iota(1uz, outages.size()), {}, cost_of_merging);
@@ -33,6 +45,7 @@ OutageTracker::OutageTracker(replica::Storage& storage, const replica::Clock& cl
     contact_at_ = std::max(contact_at_, core::cut_of(heard.hlc));
   if (!ledger.outages.empty() && ledger.outages.back().cuts.end == history::Ledger::never)
     contact_ = Contact::offline;
+  if (ledger.begun != history::Ledger::never) stopped_at_ = std::max(contact_at_, ledger.begun);
 }
 
 void OutageTracker::on_contact(std::optional<core::Cut> contact, bool has_paused_link) {
@@ -44,6 +57,7 @@ void OutageTracker::on_contact(std::optional<core::Cut> contact, bool has_paused
     contact.reset();
   contact_at_ = is_alone ? now : std::min(std::max(contact_at_, recorder_.ledger().begun), now);
   link_ended_at_ = std::min(link_ended_at_, now);  // The clock may have been set back.
+  if (stopped_at_ || has_paused_link) note_interruption(stopped_at_.value_or(now));
   members_max_ = contact_ == Contact::online ? members : std::max(members_max_, members);
   if (!is_alone) {
     if (contact_ == Contact::online && !contact) begin_outage();
@@ -64,11 +78,13 @@ void OutageTracker::on_contact(std::optional<core::Cut> contact, bool has_paused
 
   contact_at_ = std::max(contact_at_, contact.value_or(now));
   if (is_in_ledger) end_outage(now);
+  stopped_at_.reset();
   contact_ = Contact::online;
 }
 
 // This cannot wait for the next cut: another link may be back by then, and hide the interruption.
 void OutageTracker::on_link_paused(bool has_contact) {
+  note_interruption(core::cut_of(clock_.hlc()));
   if (contact_ == Contact::online && !has_contact && stability_.member_count() > 1) begin_outage();
 }
 
@@ -76,6 +92,11 @@ void OutageTracker::on_link_ended(bool has_contact) {
   link_ended_at_ = core::cut_of(clock_.hlc());
   on_link_paused(has_contact);
   if (contact_ == Contact::interrupted) contact_ = Contact::offline;
+}
+
+void OutageTracker::on_claims(std::uint64_t replaced) {
+  if (std::exchange(claims_replaced_, replaced) != replaced)
+    note_interruption(core::cut_of(clock_.hlc()));
 }
 
 bool OutageTracker::may_have_missed_writes(core::Cut now) const {
@@ -104,18 +125,32 @@ void OutageTracker::end_outage(core::Cut now) {
   auto& outages = recorder_.edit_ledger().outages;
   outages.back().cuts.end = now;
   if (contact_ == Contact::interrupted) outages.pop_back();
-  if (outages.size() > limits::outages_max) merge_closest_outages(recorder_.edit_ledger(), now);
+  if (outages.size() > limits::outages_max)
+    merge_closest_outages(outages, recorder_.ledger().points, now);
   recorder_.save_ledger();
 }
 
+// This causes no write. If the process ends before the ledger is saved, the interruption of the
+// next start begins at the last contact that was saved, and so includes this one.
+void OutageTracker::note_interruption(core::Cut first) {
+  if (stability_.member_count() < 2) return;
+  constexpr auto margin = limits::interruption_margin_cuts;
+  const auto now = core::cut_of(clock_.hlc());
+  history::Cuts cuts{{std::max(std::min(first, now).second, margin) - margin},
+                     {now.second + margin}};
+  auto& interruptions = recorder_.edit_ledger().interruptions;
+  // After the clock was set back, this also removes the times that are still to come.
+  while (!interruptions.empty() && interruptions.back().cuts.end >= cuts.first) {
+    cuts.first = std::min(cuts.first, interruptions.back().cuts.first);
+    interruptions.pop_back();
+  }
+  interruptions.push_back({cuts, {}});
+  if (interruptions.size() > limits::outages_max)
+    merge_closest_outages(interruptions, recorder_.ledger().points, now);
+}
+
 bool OutageTracker::was_offline_for(const history::Selection& selection) const {
-  const auto makes_unsafe = [&](const history::Outage& outage) {
-    if (selection.until < outage.cuts.first || selection.since >= outage.cuts.end) return false;
-    const bool selects_all_missed = selection.by.empty() && selection.since < outage.cuts.first;
-    // A member that replaces its own writes leaves a gap.
-    const bool would_show_as_gap = outage.partner && selection.by == std::vector{outage.partner};
-    return !selects_all_missed && !would_show_as_gap;
-  };
+  const auto makes_unsafe = std::bind_front(may_hide_write, selection);
   // This includes an interruption that may yet be removed. While one link is still paused, the node
   // can be in sync through the others, and miss a write that only this link would have brought.
   if (std::ranges::any_of(recorder_.ledger().outages, makes_unsafe)) return true;
@@ -123,6 +158,17 @@ bool OutageTracker::was_offline_for(const history::Selection& selection) const {
   // A restart that has missed writes enters the ledger only at the next cut.
   if (contact_ != Contact::starting || stability_.member_count() < 2) return false;
   return may_have_missed_writes(core::cut_of(clock_.hlc())) && makes_unsafe(open_outage());
+}
+
+bool OutageTracker::was_interrupted_for(const history::Selection& selection) const {
+  const auto& ledger = recorder_.ledger();
+  // A gap refuses no undo of another member's changes, which may have replaced what is missing.
+  const auto is_missing = [&](const history::Gap& gap) {
+    return !std::ranges::contains(selection.by, gap.writer) &&
+           may_hide_write(selection, {gap.cuts, {}});
+  };
+  return std::ranges::any_of(ledger.interruptions, std::bind_front(may_hide_write, selection)) ||
+         std::ranges::any_of(ledger.gaps, is_missing);
 }
 
 }

@@ -11,10 +11,16 @@
 //
 // Invariant: an undo may overlap an outage only if every write that this node may have missed in it
 // is either selected or would show as a gap.
+//
+// Writes can also be missed without an outage, because a rumour log on their way has ended or has
+// dropped them. So the time around each sign of that is an interruption: a start of this node, a
+// link that is paused or ends, and a new claim about any member. These are too common to refuse an
+// undo, which only warns.
 
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "history/query.h"
 #include "history/recorder.h"
@@ -25,7 +31,8 @@ namespace starling::node {
 
 // Merges the two adjacent outages that are closest together for their age, so that the time between
 // them counts as offline. Avoids covering a restore point. Requires at least two outages.
-void merge_closest_outages(history::Ledger& ledger, core::Cut now);
+void merge_closest_outages(std::vector<history::Outage>& outages,
+                           const std::vector<core::Cut>& points, core::Cut now);
 
 class OutageTracker {
  public:
@@ -39,8 +46,11 @@ class OutageTracker {
   void on_link_paused(bool has_contact);
   // A link has ended for good, and its undelivered frames are lost.
   void on_link_ended(bool has_contact);
-  // Whether an undo of this selection would break the invariant.
+  // Takes Membership::claims_replaced().
+  void on_claims(std::uint64_t replaced);
+  // Whether an undo of this selection must be refused; whether it must warn.
   bool was_offline_for(const history::Selection& selection) const;
+  bool was_interrupted_for(const history::Selection& selection) const;
 
  private:
   bool may_have_missed_writes(core::Cut now) const;
@@ -48,6 +58,8 @@ class OutageTracker {
   history::Outage open_outage() const;
   void begin_outage();
   void end_outage(core::Cut now);
+  // Records an interruption from then until now, with a margin on both sides.
+  void note_interruption(core::Cut first);
 
   replica::Storage& storage_;
   const replica::Clock& clock_;
@@ -64,6 +76,9 @@ class OutageTracker {
   };
   Contact contact_ = Contact::starting;
   core::Cut contact_at_;
+  // The last saved contact of the previous process, until this one has had contact.
+  std::optional<core::Cut> stopped_at_;
+  std::uint64_t claims_replaced_ = 0;
   core::Cut link_ended_at_;      // The last call of on_link_ended().
   core::Cut running_at_;         // The last call of on_contact().
   std::size_t members_max_ = 0;  // The largest roster since this node was last online.

@@ -523,5 +523,15 @@ TEST_CASE("a full ledger forgets no gap, and survives encoding") {
   CHECK(Ledger::decode(ledger.encode().substr(8)).begun == Ledger::never);
 }
 
+TEST_CASE("interruptions follow the ledger of release 0.4") {
+  Ledger ledger{.begun = second(1)};
+  const auto old_bytes = ledger.encode();
+  ledger.interruptions = {{{second(5), second(9)}, {}}};
+  CHECK(ledger.encode().starts_with(old_bytes));
+  const auto decoded = Ledger::decode(ledger.encode());
+  REQUIRE(decoded.interruptions.size() == 1);
+  CHECK(decoded.interruptions[0].cuts == ledger.interruptions[0].cuts);
+}
+
 }
 }

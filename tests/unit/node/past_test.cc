@@ -58,6 +58,11 @@ bool is_refused(FakeHost& host, history::Selection selection) {
   return page_of(host, host.tickets).refusal_reason == PastPage::RefusalReason::was_offline;
 }
 
+// Whether the host accepts this undo, but warns that it may have missed a write.
+bool is_warned(FakeHost& host, history::Selection selection) {
+  return !is_refused(host, std::move(selection)) && page_of(host, host.tickets).may_be_stale;
+}
+
 void list_one(FakeHost& host) {
   REQUIRE(!host.unlisted_past.empty());
   host.list_past_now(host.unlisted_past.front());
@@ -431,7 +436,8 @@ TEST_CASE("a flapping link does not make the connected days before it count as a
   history::Ledger ledger;
   const auto add = [&](std::uint64_t first) {
     ledger.outages.push_back({{{first}, {first + 60}}, {}});
-    if (ledger.outages.size() > limits::outages_max) merge_closest_outages(ledger, {first + 30});
+    if (ledger.outages.size() > limits::outages_max)
+      merge_closest_outages(ledger.outages, ledger.points, {first + 30});
   };
   const auto is_offline = [&](std::uint64_t second) {
     return std::ranges::any_of(ledger.outages, [&](const history::Outage& outage) {
@@ -527,6 +533,51 @@ TEST_CASE_FIXTURE(ThreeMembers, "a node that keeps another link is not offline")
   link(a, c);
   pass(10s);
   CHECK_FALSE(refuses_undo(since));
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "an undo warns about a time in which rumours may have been lost") {
+  const auto warns = [&](core::Cut since) {
+    return is_warned(c, {since, {since.second + 1}, {core::NodeId{3}}});
+  };
+  pass(2min);
+  const auto before = last_cut(c);
+  pass(2min);
+  const auto unnoticed = last_cut(c);
+  pass(3s);
+  CHECK_FALSE(warns(unnoticed));
+  SUBCASE("a link is replaced") { link(a, c); }
+  SUBCASE("a link is paused") {
+    pause(1);
+    pass(2s);
+    resume(1);
+  }
+  SUBCASE("the node only hears that a member has restarted") {
+    const membership::MemberUpdate claim{
+        .id = {1}, .incarnation = 1000, .address = "host-1:1", .name = "n1"};
+    c.deliver(FrameReceived{{2}, {core::hlc_of(c.now.wall), membership::Claims{{claim}}}});
+  }
+  pass(2min);
+  const auto after = last_cut(c);
+  pass(3s);
+  CHECK(warns(unnoticed));
+  CHECK_FALSE(warns(before));
+  CHECK_FALSE(warns(after));
+}
+
+TEST_CASE_FIXTURE(Members, "an undo warns about the time of the node's own restart") {
+  pass(2min);
+  const auto since = write("right");
+  const auto until = write("wrong");
+  pass(10s);
+  write("saves the ledger");
+  CHECK_FALSE(is_warned(a, {since, until}));
+  auto persisted = FakeHost::entered(1, {1, 2});
+  persisted.ledger = a.store.meta.at(ports::Meta::history);
+  FakeHost restarted{with_history(1), persisted};
+  restarted.now = a.now;
+  restarted.start();
+  restarted.pass(3s);
+  CHECK(is_warned(restarted, {since, until}));
 }
 
 TEST_CASE("a restart counts as soon as a repair shows that the node has missed writes") {

@@ -80,6 +80,7 @@ struct UndoTotals {
   std::vector<std::string> not_kept{};
   bool skips_queues = false;
   bool removes_items = false;  // From lists. Only --popped takes that back.
+  bool may_be_stale = false;
 
   void add(const api::PastPage& page) {
     const auto counts = page.counts.value_or(api::UndoCounts{});
@@ -93,6 +94,7 @@ struct UndoTotals {
     elements += counts.elements;
     popped_items += counts.popped_items;
     skips_queues |= counts.keys[UndoOutcome::popped_elsewhere] > 0;
+    may_be_stale |= page.may_be_stale.value_or(false);
     removes_items |= counts.removes_items.value_or(false);
     surplus += std::strtold(counts.surplus.c_str(), nullptr);
     written_until_ms = std::max(written_until_ms, page.written_until_ms.value_or(0));
@@ -396,6 +398,14 @@ class UndoRun {
       report_counts(is_dry);
       if (!revert_command.empty()) output_.line("to reverse this undo: " + revert_command);
     }
+    // Such a write has lost a conflict, so its own host has it in the journal.
+    if (totals_.may_be_stale && totals_.keys > 0)
+      output_.note(
+          "warning: a member restarted or a link was down around that time, so this node may have "
+          "missed a "
+          "write that the selected changes replaced. The undo then restores an OLDER value. To "
+          "find and recover such writes after the undo, run on each other member: starling "
+          "conflicts list, then starling conflicts restore KEY");
     for (const auto& key : totals_.not_kept) output_.note("not kept: " + key);
     if (totals_.by_row.back() > totals_.not_kept.size())
       output_.note("… use --json to list all keys that were not kept");
@@ -459,6 +469,7 @@ class UndoRun {
     object["correction"] = totals_.correction();
     object["unavailable"] = away_;
     object["lost_writes"] = lost_writes_;
+    object["may_be_stale"] = totals_.may_be_stale;
     if (const auto& error = past_.query_error()) {
       object["reason"] = api::parse_json(error->json);
       object["reason"]["database"] = error->database;
