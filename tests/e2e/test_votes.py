@@ -45,7 +45,8 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             contains(lonely.stdout + lonely.stderr, "not in sync with any member")
             refusal = says(a, f"spec apply {TOP}/deploy/specs/approval.toml --yes", 2)
             contains(refusal, "not known to trust a decision", "requires a vote", "starling policy voters plan")
-            contains(says(a, "voters plan"), "approval by people needs 4, a decision needs 8")
+            contains(says(a, "voters plan"), "approval by people needs a weight of 4, and a decision needs a weight of 8",
+                     "any 1 of the 4 voters may be offline", "any 1 of the 4 voters may be dishonest")
         with checks.case("persons sign the first decision, and it takes over the present rules"):
             says(a, f"spec apply {specification('OLD')} --yes")
             proposed = says(a, "voters propose")
