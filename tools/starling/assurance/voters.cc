@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <functional>
 #include <thread>
 
 #include "api/votes.h"
@@ -32,13 +33,35 @@ struct Approve {
 constexpr Milliseconds quorum_timeout{6'000};
 constexpr Milliseconds quorum_poll{100};
 
-std::string weights_text(const api::VoteWeights& weights) {
-  const auto [total, approval, quorum] = weights;
-  return fmt::format(
-      "total weight {}: approval by people needs {}, a decision needs {}; up to {} may be offline "
-      "and up to {} may be dishonest",
-      grouped(total), grouped(approval), grouped(quorum), grouped(total - quorum),
-      grouped(approval - 1));
+// How many voters have at most the weight `limit` together, even if they are the heaviest ones.
+std::size_t voters_within(std::vector<std::uint64_t> voter_weights, std::uint64_t limit) {
+  std::ranges::sort(voter_weights, std::ranges::greater{});
+  std::size_t count = 0;
+  for (const auto weight : voter_weights) {
+    if (weight > limit) break;
+    limit -= weight;
+    ++count;
+  }
+  return count;
+}
+
+void show_thresholds(const api::VoteWeights& weights,
+                     const std::vector<std::uint64_t>& voter_weights, Output& output) {
+  output.note(fmt::format(
+      "total weight {}: approval by people needs a weight of {}, and a decision needs a weight "
+      "of {}",
+      grouped(weights.total), grouped(weights.approval), grouped(weights.quorum)));
+  const auto voters = voter_weights.size();
+  if (const auto offline = voters_within(voter_weights, weights.total - weights.quorum)) {
+    output.note(fmt::format("any {} of the {} voters may be offline", offline, voters));
+  } else {
+    output.note("a single offline voter can be enough to block decisions");
+  }
+  if (const auto dishonest = voters_within(voter_weights, weights.approval - 1)) {
+    output.note(fmt::format("any {} of the {} voters may be dishonest", dishonest, voters));
+  } else {
+    output.note("a single dishonest voter can be enough to break the guarantees of a vote");
+  }
 }
 
 Outcome<Exit> show_voter_plan(Context context) {
@@ -46,7 +69,9 @@ Outcome<Exit> show_voter_plan(Context context) {
   const auto plan =
       STARLING_TRY(call<api::VoterPlan>(context.access, {"STARLING", "VOTERS", "PLAN"}));
   std::vector<std::vector<std::string>> rows;
+  std::vector<std::uint64_t> voter_weights;
   for (const auto& voter : plan.voters) {
+    voter_weights.push_back(voter.weight);
     rows.push_back({escaped(voter.name), escaped(voter.site), share_text(voter.in_order),
                     grouped(voter.minutes), grouped(voter.weight)});
   }
@@ -57,7 +82,7 @@ Outcome<Exit> show_voter_plan(Context context) {
     output.next("starling members");
     return Exit::no;
   }
-  output.note(weights_text(plan.weights));
+  show_thresholds(plan.weights, voter_weights, output);
   output.next("starling policy voters propose");
   return Exit::yes;
 }
@@ -67,13 +92,15 @@ void show_decision(const api::DecisionInForce& in_force, Output& output) {
   output.line(escaped(in_force.proposal.text));
   output.line("hash " + escaped(decision.hash));
   std::vector<std::vector<std::string>> rows;
+  std::vector<std::uint64_t> voter_weights;
   for (const auto& voter : decision.voters) {
+    voter_weights.push_back(voter.weight);
     rows.push_back({escaped(voter.name), escaped(voter.key.substr(0, 16)), grouped(voter.weight),
                     voter.alive ? "alive" : "offline", escaped(voter.signed_)});
   }
   std::ranges::sort(rows);
   output.table({"VOTER", "KEY", "WEIGHT", "STATE", "SIGNED"}, rows);
-  output.note(weights_text(decision.weights));
+  show_thresholds(decision.weights, voter_weights, output);
   for (const auto& command : in_force.guarded) output.line("guarded: " + escaped(command));
   for (const auto& permit : in_force.permits) {
     output.line(fmt::format("permit: {} on {}, until {}", escaped(permit.command),
