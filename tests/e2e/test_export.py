@@ -378,6 +378,13 @@ def from_redis(new, folder):
             equal((said["complete"], said["written"]), (True, 15_003))
             for database in (0, 3, 15):
                 equal(contents(second, database), contents(first, database))
+        with checks.case("under nohup, an export survives the loss of its terminal"):
+            with subprocess.Popen([new.cluster.binary("starling"), "--addr", first, "kv", "export", folder / "nohup"],
+                                  stdout=subprocess.DEVNULL,
+                                  preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_IGN)) as exporting:
+                wait_until(lambda: exporting.send_signal(signal.SIGHUP) or exporting.poll() is not None, 120,
+                           "the end of the export", interval=0.001)
+            equal((exporting.returncode, (folder / "nohup").exists()), (YES, True))
         with checks.case("redis-cli --pipe loads an export"):
             with Connection(second) as connection:
                 connection.command("FLUSHALL")

@@ -545,6 +545,15 @@ def three():
                 contains(text, "interrupted", "to reverse this undo")
                 follow(b, text, "try")
             assert holds_all(b)
+        with checks.case("under nohup, an undo survives the loss of its terminal"):
+            since = moment(b)
+            send(b, (["DEL", *words] for words in keys[:10]))
+            undo = subprocess.Popen([cluster.binary("starling"), "--addr", b.socket_path, "undo", "--prefix", "cart:", "--since", since,
+                                     "--by", b.name, "--yes"], stdout=subprocess.DEVNULL,
+                                    preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_IGN))
+            wait_until(lambda: undo.send_signal(signal.SIGHUP) or undo.poll() is not None, 120, "the end of the undo", interval=0.001)
+            equal(undo.returncode, 0)
+            assert holds_all(b)
 
 
 def five():
