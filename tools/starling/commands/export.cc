@@ -27,6 +27,7 @@
 #include "tools/starling/format/entries.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/json.h"
+#include "tools/starling/format/signals.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -44,13 +45,11 @@ constexpr std::size_t named_keys_max = 1000;  // Keys left out that are named.
 void delete_on_signal(const std::string& path) {
   static std::string to_delete;
   to_delete = path;
-  for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
-    std::signal(signal, [](int caught) {
-      unlink(to_delete.c_str());
-      std::signal(caught, SIG_DFL);
-      std::raise(caught);
-    });
-  }
+  handle_ending_signals([](int caught) {
+    unlink(to_delete.c_str());
+    std::signal(caught, SIG_DFL);
+    std::raise(caught);
+  });
 }
 
 // A file that gets its name when it is complete. Until then it has another one, and is deleted if

@@ -15,6 +15,7 @@
 #include "tools/starling/client/past.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/conflict.h"
+#include "tools/starling/format/signals.h"
 
 namespace starling::cli {
 namespace {
@@ -111,12 +112,10 @@ volatile std::sig_atomic_t is_undo_interrupted = 0;
 
 // A second signal ends the program immediately.
 void stop_undo_on_signal() {
-  for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
-    std::signal(signal, [](int caught) {
-      is_undo_interrupted = 1;
-      std::signal(caught, SIG_DFL);
-    });
-  }
+  handle_ending_signals([](int caught) {
+    is_undo_interrupted = 1;
+    std::signal(caught, SIG_DFL);
+  });
 }
 
 class UndoRun {
