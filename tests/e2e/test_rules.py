@@ -127,6 +127,17 @@ def main(folder):
                     equal((done.returncode, done.stdout), (2, ""), done.stderr)
                     contains(done.stderr, f"there is no version {version} of {ID}", f"starling policy spec history {ID}")
 
+        with checks.case("spec diff compares a file with the newest version, or with the one that --version names"):
+            draft = folder / "draft.toml"
+            draft.write_text(sample.replace("version = 1", "version = 4"))
+            contains(a.cli("policy", "spec", "diff", draft).stdout, "- version = 3", "+ version = 4")
+            contains(a.cli("policy", "spec", "diff", draft, "--version", "1").stdout, "- version = 1", "+ version = 4")
+            for name in (ID, "UNKNOWN"):
+                draft.write_text(draft.read_text().replace(ID, name))
+                done = a.cli("policy", "spec", "diff", draft, "--version", "4")
+                equal((done.returncode, done.stdout), (2, ""), done.stderr)
+                contains(done.stderr, f"there is no version 4 of {name}")
+
         with checks.case("a report can be verified without a node; one changed byte breaks it"):
             for form in ("text", "json", "html"):
                 file = folder / f"report.{form}"
