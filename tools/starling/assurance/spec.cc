@@ -179,7 +179,7 @@ std::string text_of_version(const api::Specification& specification, std::uint64
   return "";
 }
 
-// A file against the newest version, or a version against the one before it.
+// A file against a version, or a version against the one before it. The default is the newest.
 Outcome<Exit> diff(const Spec& command, Context context) {
   const auto rules = STARLING_TRY(ask_rules(context.access));
   std::string before;
@@ -197,7 +197,14 @@ Outcome<Exit> diff(const Spec& command, Context context) {
     const auto trial =
         STARLING_TRY(call<api::Trial>(context.access, {"STARLING", "SPECIFY", "TEST", after}));
     const auto* const same = find_specification(rules, trial.id);
-    if (same != nullptr) before = text_of_version(*same, same->newest);
+    if (same != nullptr) {
+      STARLING_TRY(check_version(*same, command.version));
+      before = text_of_version(*same, command.version.value_or(same->newest));
+    } else if (command.version) {
+      return failure(
+          fmt::format("there is no version {} of {}", *command.version, escaped(trial.id)),
+          "starling policy spec list");
+    }
   }
   const auto lines = line_diff(before, after);
   if (context.output.is_json()) {
@@ -353,7 +360,8 @@ Exits with 1 if there are differences.
 )"};
   auto& options = command.runs<Spec>(diff);
   command.add("SPEC", options.name, "A file, or the id of a specification");
-  command.add("--version N", options.version, "Show what this version changed");
+  command.add("--version N", options.version,
+              "Show what this version changed, or compare the file with it");
   return command;
 }
 
