@@ -173,6 +173,23 @@ TEST_CASE_FIXTURE(Fleet, "collections and counters end max_ttl after their creat
   CHECK(status(a).metadata_entries == 0);
 }
 
+TEST_CASE_FIXTURE(Fleet, "aged elements do not count as expired keys") {
+  declare(a, 60s);
+  pass(5s);
+  send_away(c);
+  put(a, key_of("string"));
+  for (int i = 0; i < 20; ++i) {
+    const core::Bytes field = std::to_string(i);
+    change(a, key_of("hash"), [field](auto& records, auto& one) {
+      records.collection(one).put(crdt::Type::hash, {field, "v"});
+    });
+  }
+  pass(12min, 1s);
+  REQUIRE(stored(a) == 0);
+  CHECK(status(a).counters.expired >= 1);
+  CHECK(status(a).counters.expired <= 2);
+}
+
 TEST_CASE_FIXTURE(Fleet, "while a host is away for three weeks, dead records stay for max_ttl") {
   declare(a, 48h);
   put(a, key_of("deleted"));
