@@ -298,7 +298,7 @@ void MaxTtlJob::on_aged_listed(core::Space space, core::Hlc up_to, ports::PurgeL
       continue;
     }
     ++storage_.counters.purged;
-    if (!head.tombstone) ++storage_.counters.expired;
+    if (!head.tombstone && !core::is_element(key)) ++storage_.counters.expired;
     const auto base = core::key_for_users(key);
     if (records.metadata_filter().may_have(base)) sweeper_.visit(base);
   }
