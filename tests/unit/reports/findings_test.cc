@@ -416,6 +416,24 @@ TEST_CASE("a disk that dead records have filled needs room for their purge, not 
   CHECK(fix().contains("Not enough space to purge"));
 }
 
+TEST_CASE("if only a purge can make space, the other checks refer to the disk check") {
+  auto from = healthy();
+  from.node.is_disk_low = from.node.is_disk_full = true;
+  from.node.disk_reserve_bytes = 10'000'000;
+  from.node.disk_free_bytes = 9'000'000;
+  from.node.stall.emplace().reason = node::SyncProblem::no_space;
+  from.node.members[2].sync_problem = node::SyncProblem::no_space;
+  CHECK(worst_of(from, "sync").fix.starts_with("delete other files"));
+
+  from.node.dead_bytes = 5'000'000;
+  CHECK(worst_of(from, "disk").fix.contains("start any offline members"));
+  CHECK(worst_of(from, "sync").fix.starts_with("see the disk check"));
+  from.node.held_by = {{1}, "edge-a", recent, 11min};
+  CHECK(advice_about_holder(from.node).starts_with("see the disk check"));
+  from.node.held_by = {{3}, "edge-c", recent, 11min};
+  CHECK(advice_about_holder(from.node).starts_with("see the disk check"));
+}
+
 TEST_CASE("the advice about a purge that waits for a full disk names the host of that disk") {
   auto status = healthy().node;
   status.held_by = {{3}, "edge-c", recent, 11min};
