@@ -430,6 +430,22 @@ void metered_mesh(const Status& status, Findings& findings) {
                    (links - 1) * idle_megabytes_per_month)});
 }
 
+// If not, live data or another program has filled the disk, however many records are dead.
+bool would_purge_make_space(const Status& status) {
+  // A full disk accepts writes again at a quarter above its reserve.
+  const auto margin = status.disk_reserve_bytes / 4;
+  if (status.dead_bytes <= margin) return false;
+  return status.disk_free_bytes + status.dead_bytes > status.disk_reserve_bytes + margin;
+}
+
+// For the checks that fail because this node lacks space. If it needs a purge, they must not
+// contradict the disk check, which explains how to get one.
+std::string advice_about_space(const Status& status, const std::string& usual_advice) {
+  if (status.satellite) return usual_advice;
+  if (!status.is_disk_low && !status.is_disk_full) return usual_advice;
+  return would_purge_make_space(status) ? "see the disk check of starling doctor" : usual_advice;
+}
+
 // What to do about a living member that is not equal.
 std::string advice_about_unequal(const MemberStatus& member, const Status& status) {
   const auto there = "on " + called(member, status) + ": ";
@@ -439,7 +455,7 @@ std::string advice_about_unequal(const MemberStatus& member, const Status& statu
     return fmt::format("{}starling node thaw; on {}, to list the keys: {}", there, status.name,
                        diff);
   if (member.sync_problem == node::SyncProblem::no_space)
-    return "free up space on the disk that holds data_dir";
+    return advice_about_space(status, "free up space on the disk that holds data_dir");
   if (member.sync_problem == node::SyncProblem::no_space_there)
     return there + "free up space on the disk that holds data_dir (starling doctor shows the path)";
   if (member.sync_problem == node::SyncProblem::other_clock) return "see the clock check";
@@ -638,14 +654,6 @@ std::optional<Finding> clock(const Facts& facts) {
                  "synchronise both clocks; check them with chronyc tracking or timedatectl status"};
 }
 
-// If not, live data or another program has filled the disk, however many records are dead.
-bool would_purge_make_space(const Status& status) {
-  // A full disk accepts writes again at a quarter above its reserve.
-  const auto margin = status.disk_reserve_bytes / 4;
-  if (status.dead_bytes <= margin) return false;
-  return status.disk_free_bytes + status.dead_bytes > status.disk_reserve_bytes + margin;
-}
-
 std::string advice_about_disk(const Status& status) {
   if (status.satellite) {
     return "delete other files from the disk that holds data_dir, or keys from the local "
@@ -749,7 +757,8 @@ Finding horizon(const Measurements& from) {
 Finding sync_state(const Status& status) {
   if (status.stall && status.stall->reason == node::SyncProblem::no_space) {
     return {"sync", Level::failure, "this node " + status.stall_text(),
-            "delete other files from the disk that holds data_dir, or enlarge it"};
+            advice_about_space(
+                status, "delete other files from the disk that holds data_dir, or enlarge it")};
   }
   if (status.stall && status.stall->reason == node::SyncProblem::refused)
     return {"sync", Level::warning, "this node " + status.stall_text(), "see the data check"};
@@ -984,7 +993,8 @@ std::string advice_about_holder(const Status& status) {
   if (member.is_self) {
     if (status.is_frozen) return "starling node thaw";
     if (status.is_disk_low || (status.stall && status.stall->reason == node::SyncProblem::no_space))
-      return "free up space on the disk that holds data_dir" + outlook_for_stuck(status);
+      return advice_about_space(status, "free up space on the disk that holds data_dir") +
+             outlook_for_stuck(status);
     return "this node has not yet received all data from the other members; wait, and check "
            "starling members";
   }
