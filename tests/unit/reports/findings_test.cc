@@ -434,6 +434,16 @@ TEST_CASE("if only a purge can make space, the other checks refer to the disk ch
   CHECK(advice_about_holder(from.node).starts_with("see the disk check"));
 }
 
+TEST_CASE("the advice for a satellite's full disk mentions its backlog, if it has one") {
+  auto from = healthy();
+  from.node.is_disk_low = from.node.is_disk_full = true;
+  from.node.satellite = satellite::MirrorStatus{};
+  from.node.uploads = satellite::UploadStatus{};
+  CHECK_FALSE(worst_of(from, "disk").fix.contains("backlog"));
+  from.node.uploads->backlog.entries = 1000;
+  CHECK(worst_of(from, "disk").fix.contains("backlog"));
+}
+
 TEST_CASE("the advice about a purge that waits for a full disk names the host of that disk") {
   auto status = healthy().node;
   status.held_by = {{3}, "edge-c", recent, 11min};
