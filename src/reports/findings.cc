@@ -656,8 +656,12 @@ std::optional<Finding> clock(const Facts& facts) {
 
 std::string advice_about_disk(const Status& status) {
   if (status.satellite) {
-    return "delete other files from the disk that holds data_dir, or keys from the local "
-           "databases; or remove prefixes from the scope, on a member";
+    std::string advice =
+        "delete other files from the disk that holds data_dir, or keys from the local "
+        "databases; or remove prefixes from the scope, on a member";
+    if (status.uploads && status.uploads->backlog.entries > 0)
+      advice += ". The backlog also uses space until it is uploaded: see the uploads check";
+    return advice;
   }
   if (!would_purge_make_space(status)) {
     return "delete other files from the disk that holds data_dir, or delete keys (starling del "
