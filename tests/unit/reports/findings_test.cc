@@ -438,6 +438,7 @@ TEST_CASE("the advice for a satellite's full disk mentions its backlog, if it ha
   auto from = healthy();
   from.node.is_disk_low = from.node.is_disk_full = true;
   from.node.satellite = satellite::MirrorStatus{};
+  from.daemon.upstream = satellite::ConnectionStatus{};
   from.node.uploads = satellite::UploadStatus{};
   CHECK_FALSE(worst_of(from, "disk").fix.contains("backlog"));
   from.node.uploads->backlog.entries = 1000;

@@ -65,6 +65,10 @@ TEST_CASE("starling import recognises the errors about a record that cannot be o
     CHECK(api::from_legacy_text(text_of(node::Refused{why})).code.text == "unwritable_record");
 }
 
+TEST_CASE("the error about a corrupt record says what to do where no repair will come") {
+  CHECK(text_of(node::Refused{node::Refusal::corrupt}).contains("write the key again"));
+}
+
 TEST_CASE("commands that change the node need the unix socket, a password, or trusted clients") {
   FakeServer server;
   server.service.settings.trusts_clients = false;
