@@ -70,7 +70,8 @@ std::string text_of(const node::Refused& refused) {
              "the value that they were added to. Nothing was changed; retry, or overwrite the "
              "value";
     case node::Refusal::corrupt:
-      return "ERR the stored record is corrupt; repair will replace it with a peer's copy";
+      return "ERR the stored record is corrupt; repair will replace it with a peer's copy. A "
+             "satellite's own keys are not repaired: write the key again, or delete it";
     case node::Refusal::disk_full:
       return "ERR disk is " + amount +
              " % full, so writes are refused until space is freed. DEL, UNLINK and trims are "
