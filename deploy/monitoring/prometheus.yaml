@@ -1,4 +1,4 @@
-# Prometheus configuration for the five nodes started by `tools/dev up`. For your own hosts, replace the targets.
+# Prometheus configuration for the five members started by `tools/dev up`. For your own hosts, replace the targets.
 #   prometheus --config.file deploy/monitoring/prometheus.yaml --storage.tsdb.path /tmp/starling-prometheus
 global: {scrape_interval: 15s, evaluation_interval: 15s}
 rule_files: [alerts.yaml]

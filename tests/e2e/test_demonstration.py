@@ -9,6 +9,7 @@ sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/demo")]
 import demo  # noqa: E402
 import indexes  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from satellite import SatelliteStory  # noqa: E402
 from story import Story  # noqa: E402
 from teller import Teller  # noqa: E402
 
@@ -17,6 +18,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
     with Cluster(pathlib.Path(folder, "cluster"), 5) as cluster:
         story = Story(cluster, data, Teller())
         story.tell()
+        SatelliteStory(story).tell()
 
 for name, lacked in story.lacked.items():
     assert lacked <= story.received[name] <= 1.2 * lacked, f"{name} lacked {lacked:,} records, and received {story.received[name]:,}"

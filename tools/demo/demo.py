@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """What `tools/dev up` shows: five nodes receive different data while a partition separates them, then get back in sync.
+A satellite then mirrors one prefix, is cut off, and catches up.
 
     demo.py fetch    downloads the package indexes that are used as data, if there is a network
-    demo.py up       runs the demonstration, and leaves the five nodes running
+    demo.py up       runs the demonstration, and leaves the nodes running
     demo.py assurance    demonstrates voting, anchors, audit evidence and undo instead
 """
 import argparse
@@ -18,6 +19,7 @@ import indexes  # noqa: E402
 from assurance import AssuranceStory  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from containers import Compose  # noqa: E402
+from satellite import SatelliteStory  # noqa: E402
 from story import Mismatch, Story  # noqa: E402
 from support import HOST_PROXY, HarnessError  # noqa: E402
 from teller import Teller  # noqa: E402
@@ -41,7 +43,7 @@ def five_nodes():
     cluster = Cluster(FOLDER, 5, backend=project and Compose(project))
     if not project and any(node.is_running() for node in cluster.nodes):
         sys.exit("these nodes are already running; stop them with tools/dev down")
-    print("Starling demo: five nodes, no leader")
+    print("Starling demo: five members, no leader")
     return cluster
 
 
@@ -57,15 +59,19 @@ def up():
     cluster = five_nodes()
     data = indexes.load(CACHE)
     cluster.start()
-    Story(cluster, data, Teller()).tell()
-    leave(cluster, "pkg/bash")
+    story = Story(cluster, data, Teller())
+    story.tell()
+    epilogue = SatelliteStory(story)
+    epilogue.tell()
+    leave(cluster, "pkg/bash", epilogue.satellite)
 
 
-def leave(cluster, key):
+def leave(cluster, key, satellite=None):
     print("\nThe cluster is still running. You can connect to it from this host:")
     for node in cluster.nodes:
-        print(f"   {node.name}   Redis 127.0.0.1:{node.redis_port}   HTTP 127.0.0.1:{node.http_port}")
-    first, last = cluster.nodes[0], cluster.nodes[-1]
+        kind = "satellite" if node is satellite else "member"
+        print(f"   {node.name:6}   {kind:9}   Redis 127.0.0.1:{node.redis_port}   HTTP 127.0.0.1:{node.http_port}")
+    first, last = cluster["edge-a"], cluster["edge-e"]
     print(f"""Try:
    tools/dev shell -- redis-cli -p {last.redis_port} GET {key}
    tools/dev shell -- starling --addr 127.0.0.1:{first.redis_port} diff {last.name}

@@ -55,6 +55,10 @@ def shortened(text, columns):
     return text if len(text) <= columns else text[:columns - 1] + "…"
 
 
+def kilobytes(size):
+    return f"{size / (1 << 10):,.1f} KiB"
+
+
 def megabytes(size):
     return f"{size / (1 << 20):,.1f} MiB"
 

@@ -80,11 +80,8 @@ class Cluster:
     # ---- starting and stopping ----------------------------------------------------------------
     def start(self, wait=True):
         """Starts all nodes with fresh configuration files. With `wait`, also joins them into one cluster."""
-        project = self.backend.project if isinstance(self.backend, Compose) else None
-        self.folder.mkdir(parents=True, exist_ok=True)
-        (self.folder / "cluster.json").write_text(json.dumps(
-            {"count": len(self.nodes), "settings": self.settings, "bin_folder": str(self.bin_folder), "project": project}))
-        if project:  # Compose has started the nodes, and they join with a token.
+        self.save()
+        if isinstance(self.backend, Compose):  # Compose has started the nodes, and they join with a token.
             self.wait_ready(90).wait_linked().wait_equal()
             return self
         for node in self.nodes:
@@ -102,6 +99,14 @@ class Cluster:
                 list(pool.map(lambda node: node.cli("join", line, check=True), others))
         return self.wait_linked(names) if rest else self
 
+    def save(self):
+        """Describes the cluster for attach(). start() does this; repeat it after add()."""
+        project = self.backend.project if isinstance(self.backend, Compose) else None
+        self.folder.mkdir(parents=True, exist_ok=True)
+        names = [node.name for node in self.nodes]
+        (self.folder / "cluster.json").write_text(json.dumps(
+            {"names": names, "settings": self.settings, "bin_folder": str(self.bin_folder), "project": project}))
+
     @staticmethod
     def attach(folder):
         """Returns the loopback or Compose cluster that another process started in `folder`."""
@@ -109,8 +114,11 @@ class Cluster:
         if not path.exists():
             raise HarnessError(f"no cluster in {folder}")
         written = json.loads(path.read_text())
-        project = written.pop("project")
-        return Cluster(folder, **written, backend=project and Compose(project))
+        project, names = written.pop("project"), written.pop("names")
+        cluster = Cluster(folder, 0, **written, backend=project and Compose(project))
+        for name in names:
+            cluster.add(name)
+        return cluster
 
     def wait_ready(self, timeout=30):
         for node in self.nodes:
@@ -201,7 +209,7 @@ def main():
     elif options.act == "status":
         for node in cluster.nodes:
             state = "ready" if node.is_ready() else "running" if node.is_running() else "stopped"
-            print(f"{node.name}  {state:8} redis 127.0.0.1:{node.redis_port}  "
+            print(f"{node.name:6}  {state:8} redis 127.0.0.1:{node.redis_port}  "
                   f"http 127.0.0.1:{node.http_port}  peers {node.peer_address}")
     elif options.act == "partition":
         cluster.partition(options.group, options.others, options.one_way)

@@ -126,14 +126,14 @@ make_image() {
 # Prints the runtime images of earlier builds.
 unnamed_images() { docker image ls -q --filter dangling=true --filter label=starling.image; }
 
-# Starts the five containers. If that fails, the reason is in build/log/compose.log.
+# Starts the containers for $story. If that fails, the reason is in build/log/compose.log.
 start_composed() {
   STARLING_IMAGE=$(docker image inspect --format '{{.Id}}' starling:dev)
   STARLING_TOKEN=$(od -An -v -N32 -tx1 /dev/urandom | tr -d ' \n')
   export STARLING_IMAGE STARLING_TOKEN
   for STARLING_NET in $compose_networks; do
     export STARLING_NET
-    if slowly "starting five containers" "$top/build/log/compose.log" compose_up; then return; fi
+    if slowly "starting the containers" "$top/build/log/compose.log" compose_up; then return; fi
     remove_composed
     # Another network helps only if the address was in use.
     grep -qiE 'pool overlaps|address already in use|invalid pool' "$top/build/log/compose.log" || break
@@ -141,7 +141,9 @@ start_composed() {
   return 1
 }
 
-compose_up() { compose up -d; }
+compose_up() {
+  if [ "$story" = up ]; then compose --profile satellite up -d; else compose up -d; fi
+}
 
 composed_is_up() {
   engine_answers && [ -n "$(docker ps -q --filter "label=com.docker.compose.project=$project")" ]

@@ -1,9 +1,9 @@
-# The cluster that "up" leaves running: five containers (compose.sh), or five processes with a network of their own.
+# The cluster that "up" leaves running: containers (compose.sh), or processes with a network of their own.
 # The processes run in one container or in namespaces. A keeper process holds these, and ending it ends them all.
 
 up_name=starling-up
 up_folder=$top/build/run/up
-up_ports=7379,7380,7479,7480,7579,7580,7679,7680,7779,7780
+up_ports=7379,7380,7479,7480,7579,7580,7679,7680,7779,7780,7879,7880
 
 verb_up() {
   case $* in
@@ -20,14 +20,14 @@ verb_up() {
     if ! make_image; then
       reason="the runtime image could not be built"
     elif start_composed; then
-      say "started five starling:dev containers with $(compose_name) (set STARLING_CLUSTER=namespaces to use plain processes)"
+      say "started the nodes as starling:dev containers with $(compose_name) (set STARLING_CLUSTER=namespaces to use plain processes)"
       demonstrate enter_composed
       return
     else
       reason="the containers did not start: $(grep -i error "$top/build/log/compose.log" | tail -n 1)"
     fi
   fi
-  say "starting five processes $where instead of containers: $reason"
+  say "starting processes $where instead of containers: $reason"
   start_keeper
   demonstrate enter_up
 }

@@ -3,7 +3,7 @@
 verb_help() {
   cat <<'TEXT'
 Usage: tools/dev [--preset asan|tsan] COMMAND [ARGUMENTS]
-  up                        build, start five nodes, show how they converge, and leave them running;
+  up                        build, start five members and a satellite, show how they converge, and leave them running;
                             uses containers if Docker Compose is available, otherwise plain processes
                             (STARLING_CLUSTER=namespaces always uses processes)
   up --assurance            demonstrate voting, anchors, audit evidence and undo on five nodes
