@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the benchmarks of the manual, and writes its benchmarks.md, the plots, and the five figures of the README: tools/dev bench
+"""Runs the benchmarks of the manual, and writes its benchmarks.md and the plots: tools/dev bench
 
 It needs a quiet machine. The output of each command is kept in build/bench, so an interrupted run of the same sources goes on where it was.
 
@@ -204,10 +204,7 @@ def main():
     if changed := shell(f"git status --porcelain -- {SOURCES}"):
         sys.exit(f"the page names the commit that it measures; commit these changes first:\n{changed}")
     (FOLDER / "benchmarks.md").write_text(page())
-    readme = TOP / "README.md"
-    section = f"Measured at commit {COMMIT} on {os.process_cpu_count()} cores. See [Benchmarks](deploy/manual/reference/benchmarks.md) for the commands, plots and more results."
-    readme.write_text(re.sub(r"(?<=## Performance\n\n).*?(?=\n## )", f"{section}\n\n{five_figures()}", readme.read_text(), flags=re.S))
-    print(f"written: README.md, {FOLDER.relative_to(TOP)}/benchmarks.md and its plots")
+    print(f"written: {FOLDER.relative_to(TOP)}/benchmarks.md and its plots")
 
 
 try:
