@@ -138,9 +138,10 @@ std::string why_not_in_sync(const MirrorStatus& mirror, const ConnectionStatus& 
     case MirrorStatus::State::offline:
       return why_offline(connection);
     case MirrorStatus::State::catching_up:
-      return fmt::format("it is {} {}, and has received {} records since its start",
+      return fmt::format("it is {} {}, and has received {} {} since its start",
                          mirror.is_loading() ? "downloading from" : "catching up with",
-                         connection.upstream_name, mirror.records_stored);
+                         connection.upstream_name, mirror.records_stored,
+                         mirror.records_stored == 1 ? "record" : "records");
     case MirrorStatus::State::incomplete:
       return shortage_of(mirror.shortfall).cause;
     case MirrorStatus::State::in_sync:

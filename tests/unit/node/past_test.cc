@@ -553,7 +553,7 @@ TEST_CASE_FIXTURE(ThreeMembers, "an undo warns about a time in which rumours may
   }
   SUBCASE("the node only hears that a member has restarted") {
     const membership::MemberUpdate claim{
-        .id = {1}, .incarnation = 1000, .address = "host-1:1", .name = "n1"};
+        .id = {1}, .incarnation = 1000, .address = "host-1:1", .name = "n1", .accuser = {}};
     c.deliver(FrameReceived{{2}, {core::hlc_of(c.now.wall), membership::Claims{{claim}}}});
   }
   pass(2min);

@@ -29,7 +29,9 @@ struct Pair {
 
 Outcome<const Member*> member_called(const Roster& roster, const std::string& side) {
   if (const auto* const member = roster.find(side)) return member;
-  return failure("no member has the name, id or peer address " + escaped(side), "starling members");
+  return failure("no member has the name, id or peer address " + escaped(side) +
+                     ". To compare a satellite, run starling diff on that host",
+                 "starling members");
 }
 
 // With one side, A is the node that this program is connected to.

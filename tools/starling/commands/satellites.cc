@@ -196,8 +196,8 @@ Outcome<Exit> set_scope(const SetScope& command, Context context) {
     STARLING_TRY(confirm_for_satellites(command.has_yes, effect, typed));
   }
   const auto reply = STARLING_TRY(ask(context.access, words));
-  const auto next =
-      (is_used ? "starling satellites wait " : "starling satellites invite ") + command.name;
+  const auto next = is_used ? "starling satellites wait " + command.name
+                            : "starling satellites invite " + command.name + " --name NAME";
   return show_done(context, reply.text, "scope-set", command.name, next.c_str());
 }
 

@@ -274,9 +274,12 @@ Outcome<Exit> run(const Status& command, Context context) {
   for (const auto& row : rows)
     output.line(row[0] + std::string(10 - row[0].size(), ' ') + targeted(row[1]));
   const bool is_alone = other_members(status) == 0 && !status.absent;
+  const bool has_satellites =
+      status.satellites_in_sync + status.satellites_behind + status.satellites_away > 0;
   output.next(status.frozen                 ? "starling node thaw"
               : verdict.paint == Paint::bad ? "starling doctor"
               : status.satellite            ? "starling check"
+              : has_satellites              ? "starling satellites list"
               : is_alone                    ? "starling invite"
                                             : "starling members");
   return Exit::yes;
