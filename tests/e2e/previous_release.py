@@ -1,12 +1,13 @@
 """Upgrades a cluster from the real release 0.4.0, host by host, while it has expired data and one member is off.
 
-    previous_release.py FOLDER_OF_ITS_PROGRAMS [upgraded | forgotten | fast-first | fast-last | satellites]
+    previous_release.py FOLDER_OF_ITS_PROGRAMS [upgraded | forgotten | fast-first | fast-last | satellites | conversion]
 
 Nothing may be lost. What release 0.4 can live with starts immediately. The rest starts once the member that was off has been
 upgraded or forgotten, and `doctor` names it until then. The test skips time, and needs the right to mount.
 
-In the next two stories, one host's clock is five minutes fast instead, and that host is upgraded first or last. In the last one,
-two upgraded members serve a satellite while the third still runs release 0.4.
+In the next two stories, one host's clock is five minutes fast instead, and that host is upgraded first or last. In `satellites`,
+two upgraded members serve a satellite while the third still runs release 0.4. In `conversion`, clients write all the time, one
+member is off, and a shop becomes a satellite after its upgrade.
 """
 import contextlib
 import functools
@@ -25,8 +26,9 @@ from contents import contents  # noqa: E402
 from fast_time import FastTime  # noqa: E402
 from namespaces import Namespaces  # noqa: E402
 from node import are_in_sync  # noqa: E402
+from procedures import follow  # noqa: E402
 from resp import ReplyError  # noqa: E402
-from rolling_upgrade import Writer, check_writes, let_write, upgrade  # noqa: E402
+from rolling_upgrade import Writer, check_keys, check_writes, expected_of, let_write, upgrade  # noqa: E402
 from shifted_clock import SECOND_NS, Clock  # noqa: E402
 from side_by_side import side_by_side  # noqa: E402
 from support import BIN  # noqa: E402
@@ -367,8 +369,56 @@ def serve_satellite(old_programs, story):
             shop.wait_satellite(120, refusal="removed")
 
 
+def convert_shop(old_programs, story):
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 4, bin_folder=old_programs) as cluster:
+        office, second, shop, closed = checks.nodes = cluster.nodes
+        members = [office, second, closed]
+        ids = [node.status()["id"] for node in members]
+        prefixes = (f"{office.name}:", f"{shop.name}:", f"{closed.name}:", "hash", "counter")
+        equal({node.status()["version"] for node in cluster.nodes}, {"0.4.0"})
+        office.redis("SET", "counter", 0, "EXAT", END)
+        cluster.wait_equal()
+        writers = {node: Writer(node) for node in cluster.nodes}
+
+        def let_hosts_write(*nodes):
+            let_write([writers[node] for node in nodes])
+
+        def check(node, *words):
+            done = node.cli(*words, "--skip-offline", "--within", "90s", "--json", check=True)
+            equal([member["name"] for member in json.loads(done.stdout)["ignored"]], [closed.name])
+
+        let_hosts_write(*cluster.nodes)
+        with writers[closed].lock:
+            closed.stop()
+            cluster.bin_folder = BIN  # For the command. Each daemon follows when it restarts.
+            for node in (office, second, shop):
+                with checks.case(f"{story}: {node.name} is upgraded under writes, while {closed.name} is off"):
+                    check(node, "cluster", "upgrade", "--check", "--to", "0.5.0")
+                    upgrade(writers[node], BIN)
+                    let_hosts_write(office, second, shop)
+                    check(node, "check", "--all")
+            with checks.case(f"{story}: {shop.name} becomes a satellite as the manual says, while the others write"):
+                office.set_scope("shops", prefixes)
+                writers[shop].stop()
+                follow({"office": office, "shop": shop}, "satellites.md", "Turn a member into a satellite")
+                shop.wait_satellite(120)
+            closed.bin_folder = old_programs
+            closed.start().wait_ready(120)
+        with checks.case(f"{story}: {closed.name} returns with release 0.4, hears of the leave, and is upgraded"):
+            let_hosts_write(*members)
+            closed.cli("check", "--all", "--within", "90s", check=True)
+            equal((closed.status()["version"], closed.status()["roster_members"]), ("0.4.0", 3))
+            closed.bin_folder = None
+            upgrade(writers[closed], BIN)
+            let_hosts_write(*members)
+        with checks.case(f"{story}: the members have every write and delete, and the satellite has those of its scope"):
+            check_writes(cluster, writers.values(), ids, members=members)
+            office.cli("satellites", "wait", "shops", check=True)
+            check_keys(shop, {key: held for key, held in expected_of(writers.values()).items() if key.decode().startswith(prefixes)})
+
+
 STORIES = {"upgraded": play, "forgotten": play, "fast-first": roll_with_fast_clock, "fast-last": roll_with_fast_clock,
-           "satellites": serve_satellite}
+           "satellites": serve_satellite, "conversion": convert_shop}
 if len(sys.argv) < 2 or not set(sys.argv[2:]) <= set(STORIES):
     sys.exit(__doc__)
 side_by_side(checks, *(functools.partial(STORIES[name], pathlib.Path(sys.argv[1]).resolve(), name) for name in sys.argv[2:] or STORIES))

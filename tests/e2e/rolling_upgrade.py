@@ -17,22 +17,30 @@ ROUNDS_PER_STEP = 30
 class Writer(threading.Thread):
     """Writes and deletes all types on one node. It pauses while `lock` is held, so every command has a reply."""
 
-    def __init__(self, node):
+    def __init__(self, node, pause=0.2):
         super().__init__(daemon=True)
-        self.node, self.rounds, self.lock, self.ends = node, 0, threading.Lock(), threading.Event()
+        self.node, self.pause, self.rounds, self.lock, self.ends = node, pause, 0, threading.Lock(), threading.Event()
         self.start()
 
     def run(self):
-        while not self.ends.wait(0.2):
-            name, last = f"{self.node.name}:{self.rounds}", f"{self.node.name}:{self.rounds - 1}"
-            commands = [("SET", name, name, "EXAT", END), ("HSET", "hash", name, name), ("SADD", "set", name), ("ZADD", "zset", 1, name),
-                        ("INCR", "counter"), ("HINCRBY", "sums", "f", 2)]
-            if self.rounds % 2:
-                commands += [("DEL", last), ("HDEL", "hash", last), ("SREM", "set", last), ("ZREM", "zset", last)]
+        while not self.ends.wait(self.pause):
             with self.lock, self.node.connect(60) as client:
-                for command in commands:
+                for command in self.next_round():
                     client.command(*command)
             self.rounds += 1
+
+    def next_round(self):
+        name, last = f"{self.node.name}:{self.rounds}", f"{self.node.name}:{self.rounds - 1}"
+        commands = [("SET", name, name, "EXAT", END), ("HSET", "hash", name, name), ("SADD", "set", name), ("ZADD", "zset", 1, name),
+                    ("INCR", "counter"), ("HINCRBY", "sums", "f", 2)]
+        if self.rounds % 2:
+            commands += [("DEL", last), ("HDEL", "hash", last), ("SREM", "set", last), ("ZREM", "zset", last)]
+        return commands
+
+    def stop(self):
+        assert self.is_alive() or self.ends.is_set(), f"a write on {self.node.name} has failed"
+        self.ends.set()
+        self.join()
 
     def names_left(self):
         return [f"{self.node.name}:{number}".encode() for number in range(self.rounds) if number % 2 or number == self.rounds - 1]
@@ -69,18 +77,21 @@ def upgrade(writer, programs):
         node.start().wait_ready(120)
 
 
-def check_writes(cluster, writers, ids, expiry_error_ms=0):
-    """Stops the writers. Every host must have its id, and exactly what they have left."""
+def check_keys(node, expected, expiry_error_ms=0):
+    found = {key: (value, END * 1000 if abs(end - END * 1000) <= expiry_error_ms else end)
+             for key, (value, end) in contents(node.redis_port).items()}
+    equal([key for key in found.keys() | expected.keys() if found.get(key) != expected.get(key)], [], f"wrong on {node.name}")
+
+
+def check_writes(cluster, writers, ids, expiry_error_ms=0, members=None):
+    """Stops the writers. Every member (default: all hosts) must have its id, and exactly what they have left."""
+    members = members or cluster.nodes
     for writer in writers:
-        assert writer.is_alive(), f"a write on {writer.node.name} has failed"
-        writer.ends.set()
-        writer.join()
-    states, expected = cluster.wait_equal(), expected_of(writers)
+        writer.stop()
+    states = cluster.wait_equal([node.name for node in members])
     equal([(state["id"], state["rescued_records"]) for state in states], [(one, 0) for one in ids])
-    for node in cluster.nodes:
-        found = {key: (value, END * 1000 if abs(end - END * 1000) <= expiry_error_ms else end)
-                 for key, (value, end) in contents(node.redis_port).items()}
-        equal([key for key in found.keys() | expected.keys() if found.get(key) != expected.get(key)], [], f"wrong on {node.name}")
+    for node in members:
+        check_keys(node, expected_of(writers), expiry_error_ms)
         check_tree(node)
 
 

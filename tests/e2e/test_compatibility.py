@@ -1,9 +1,10 @@
-"""The current programs can use the data directories, backup and export file that release 0.4.0 wrote.
+"""The current programs can use the data directories, backup and export file that release 0.4.0 wrote, and the files of 0.5.0.
 
-See tests/golden/release-0.4/README.md. The daemons run at fixed dates, so the result does not depend on today's date.
+See the READMEs of tests/golden/release-0.*. The daemons run at fixed dates, so the result does not depend on today's date.
 """
 import contextlib
 import datetime
+import json
 import pathlib
 import shutil
 import sys
@@ -13,10 +14,11 @@ import time
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
-from checks import Checks, contains, equal  # noqa: E402
+from checks import Checks, check_tree, contains, equal  # noqa: E402
 from cluster import Cluster, copy_unnoticed  # noqa: E402
 from contents import contents  # noqa: E402
 from shifted_clock import SECOND_NS, Clock  # noqa: E402
+from side_by_side import side_by_side  # noqa: E402
 from support import wait_until  # noqa: E402
 from voting import await_rules, followed, says  # noqa: E402
 
@@ -45,6 +47,14 @@ AFTER_NEW_WRITES = {
     b"hash": ({b"expiring": (b"v", END - 1), b"counter": (b"8", END - 1)}, END),
     b"zset": ([(b"low", float("-inf")), (b"sum", 0), (BINARY, 0.1)], END),
     b"list": ([b"new", b"a", b"b", BINARY, b"b", b"c"], END), b"stream": ([[b"n", b"6"]], END)}
+
+# Release 0.5.
+SAME_DAY = "2027-02-01 18:00Z"
+MIRRORED = {b"price:tea": (b"3", -1), b"price:blob": (BLOB, -1), b"price:counter": (b"5", -1),
+            b"price:hash": ({b"f": (b"v", -1)}, END), b"to:s17:note": (b"hello", -1)}
+NOT_MIRRORED = {b"wages": (b"private", -1), b"last seen": (b"2", END)}
+OWNED = {b"stock:s17:shelf": ({b"tea": (b"9", -1), b"milk": (b"4", -1)}, -1), b"stock:s17:open": (b"yes", END)}
+STUBS_BYTES_MAX = 200_000  # A quarter of the values that they replace.
 checks = Checks()
 
 
@@ -174,11 +184,63 @@ def import_export_file(node):
         write_and_join(node)
 
 
-with tempfile.TemporaryDirectory(prefix="starling-") as temporary:
-    scratch = pathlib.Path(temporary)
-    clock, kept = Clock(scratch), scratch / "kept"
-    with tarfile.open(TOP / "tests/golden/release-0.4/files.tar.xz") as archive:
-        archive.extractall(kept, filter="data")
+def start_from_0_5(node):
+    copy_unnoticed(kept / node.name, node.data_dir)
+    return node.start(host_id=node.name).wait_ready()
+
+
+def check_office(node, orders, others):
+    """`others` are the keys that differ between the stages of the test."""
+    found = contents(node.redis_port)
+    equal([(int(fields[1]), fields[3]) for fields in found.pop(b"orders")[0]], [(number, b"s17") for number in orders], "the orders")
+    equal(found, MIRRORED | NOT_MIRRORED | others, node.name)
+
+
+def open_stores_of_0_5(a, b, c):
+    shop, fresh = a.cluster.add("shop"), a.cluster.add("fresh")
+    with checks.case("0.5: a satellite serves its scope, its outbox and its local database without an upstream"):
+        start_from_0_5(shop)
+        equal(contents(shop.redis_port), MIRRORED | OWNED | {b"orders": ([[b"n", b"%d" % number] for number in (1, 2, 3)], -1)})
+        equal(contents(shop.redis_port, 1), {b"jobs": ([b"a", b"b"], -1)})
+        equal(shop.metrics()["starling_upload_backlog_entries"], 1)
+        says(shop, "node verify")
+        shop.stop()
+    with checks.case("0.5: a member has its data, stubs, history, satellites and absent host, without a peer to repair it"):
+        start_from_0_5(a)
+        check_office(a, (1, 2), OWNED | {b"stock:s17:shelf": ({b"tea": (b"10", -1), b"milk": (b"4", -1)}, -1),
+                                         b"stock:s17:deleted": (b"old", -1)})
+        check_tree(a)
+        assert 0 < a.status()["dead_bytes"] < STUBS_BYTES_MAX, a.status()["dead_bytes"]
+        contains(says(a, "get price:deleted --at before"), "old")
+        listed = json.loads(says(a, "satellites list --json"))["satellites"]
+        equal({one["name"]: one["state"] for one in listed}, {"s17": "away", "s18": "removed"})
+        equal([one["name"] for one in a.status()["absent"]], [c.name])
+    with checks.case("0.5: the satellite uploads only its backlog, and the old invitation admits another"):
+        start_from_0_5(b)
+        says(shop.start().wait_ready(), "check")
+        check_office(a, (1, 2, 3), OWNED)
+        says(fresh.start().wait_ready(), f"join {(kept / 'invitation').read_text()}")
+        says(fresh, "check")
+        equal(fresh.redis("GET", "price:blob"), BLOB)
+    with checks.case("0.5: the absent host returns on its old key with its unsent write, and all members are in sync"):
+        start_from_0_5(c)
+        wait_until(lambda: a.redis("GET", "unsent"), 120, c.log_tail)
+        a.cluster.wait_equal([node.name for node in (a, b, c.wait_healthy())])
+        for node in a, b, c:
+            check_office(node, (1, 2, 3), OWNED | {b"unsent": (b"from edge-c", -1)})
+
+
+def restore_backup_of_0_5(node):
+    with checks.case("0.5: the backup is restored, and the satellite uploads its backlog there"):
+        node.write_config()
+        says(node, f"backup restore {kept}/backup --data-dir {node.data_dir}")
+        says(node.start().wait_ready(), "node adopt --yes")
+        shop = start_from_0_5(node.cluster.add("shop"))
+        wait_until(lambda: shop.cli("check").returncode == 0, 120, shop.log_tail)  # It restarts once.
+        check_office(node, (1, 2, 3), OWNED)
+
+
+def use_release_0_4():
     with hosts(3, SAME_HOUR) as nodes:
         upgrade_in_place(*nodes)
     with hosts(2, SAME_HOUR) as nodes:
@@ -189,4 +251,25 @@ with tempfile.TemporaryDirectory(prefix="starling-") as temporary:
         restore_backup(*nodes)
     with hosts(1, YEARS_LATER) as nodes:
         import_export_file(*nodes)
+
+
+def use_release_0_5():
+    with hosts(3, SAME_DAY) as nodes:
+        open_stores_of_0_5(*nodes)
+    with hosts(1, SAME_DAY) as nodes:
+        restore_backup_of_0_5(*nodes)
+
+
+def unpack_and_use(release, use):
+    """Runs in a process of its own, so each release has its own globals."""
+    global scratch, clock, kept
+    with tempfile.TemporaryDirectory(prefix="starling-") as temporary:
+        scratch = pathlib.Path(temporary)
+        clock, kept = Clock(scratch), scratch / "kept"
+        with tarfile.open(TOP / f"tests/golden/release-{release}/files.tar.xz") as archive:
+            archive.extractall(kept, filter="data")
+        use()
+
+
+side_by_side(checks, lambda: unpack_and_use("0.4", use_release_0_4), lambda: unpack_and_use("0.5", use_release_0_5))
 checks.end()
