@@ -119,7 +119,6 @@ Effects Node::end_turn(core::Now now) {
   sessions_.update_local_state(exchange_.may_send_roots());
   // After on_new_cut(), which compares roots: an equal root shows which writes a peer holds.
   rumours_.end_turn();
-  shared_.outages.on_claims(members_.claims_replaced());
   bounds_.end_turn();
   surveys_.end_turn();
   roll_calls_.end_turn();

@@ -543,6 +543,7 @@ void Neighbours::close_unwanted() {
 }
 
 void Neighbours::end_turn() {
+  shared_.outages.on_claims(members_.claims_replaced());
   must_update_ |= role_ != acting_role(members_.self().role);
   if (roster_ != nullptr && must_update_) update();
   if (instant() >= claims_sent_at_ + limits::claims_pause) send_claims();
