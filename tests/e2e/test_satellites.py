@@ -112,6 +112,8 @@ def first_day(office, shop):
         equal((row["scope"], row["state"], row["member"], row["release"]), ("shops", "in_sync", office.name, shop.status()["version"]))
         wait_until(lambda: "1 satellite: 1 in sync, 0 behind, 0 away" in office.cli("status").stdout, 10, "the count in status")
         contains(office.cli("doctor").stdout, "1 in sync")
+        contains(office.cli("check", "--all", check=True).stderr, "1 satellite was not checked")
+        contains(satellites(office, "wait", "shops"), "1 of 1")
         contains(office.redis("STARLING", "MONITOR", "PASSIVE").decode(), '"label":"Satellites"')
         metrics = office.metrics()
         equal(metrics['starling_satellites{state="in_sync"}'], 1)
@@ -157,7 +159,9 @@ def two_offices(cluster, office, second, shop, till, fast_time):
         equal((done.returncode, done.stdout.splitlines()[1]), (1, "still behind: s17"))
         shop.kill()
         fast_time.wait_until(cluster, lambda: listed(second)["s17"]["state"] == "away", 120, "the absence on the other office")
-        contains(satellites(office, "wait", "shops"), "0 of 1", "away: s17")
+        done = office.cli("satellites", "wait", "shops")
+        equal(done.returncode, 1)
+        contains(done.stdout, "0 of 1", "away: s17")
         assert listed(second)["s17"]["last_contact_ms"] >= 45_000
 
     with checks.case("a satellite that returns follows purged deletes, gets a new prefix and deletes one that it has lost"):
@@ -182,6 +186,8 @@ def two_offices(cluster, office, second, shop, till, fast_time):
     with checks.case("a removal reaches the satellite's own office, and --expel revokes the shared invitation"):
         contains(refused(office, "remove", "till"), "--yes")
         contains(satellites(office, "remove", "till", "--yes"), "still admits hosts")
+        counts = office.status()
+        equal(sum(counts[f"satellites_{state}"] for state in ("in_sync", "behind", "away")), 1)
         till.wait_satellite(refusal="removed")
         equal((listed(second)["till"]["state"], second.status()["satellite_links"]), ("removed", 0))
         equal(client(till).get("menu:1"), "soup")
@@ -202,7 +208,7 @@ def accidents(cluster, office, second, shop, till, spare):
         spare.cli("join", first, check=True)
         till.cli("join", other, check=True)
         cluster.heal()
-        wait_until(lambda: finding(second)["level"] == "warning", 90, "the finding")
+        wait_until(lambda: finding(second)["level"] == "warning" and "twin" in finding(second)["text"], 90, "the finding")
         contains(second.cli("doctor").stdout, "the later one is refused", "satellites remove twin")
         till.wait_satellite(refusal="name_taken")
         satellites(second, "remove", "twin", "--yes")

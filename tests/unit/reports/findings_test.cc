@@ -434,6 +434,17 @@ TEST_CASE("if only a purge can make space, the other checks refer to the disk ch
   CHECK(advice_about_holder(from.node).starts_with("see the disk check"));
 }
 
+TEST_CASE("a member warns, but never fails, if all its satellites are away") {
+  auto from = healthy();
+  from.daemon.satellites = SatelliteMetrics{.away = 3};
+  CHECK(worst_of(from, "satellites").level == Level::warning);
+  CHECK(worst_of(from, "satellites").fix.contains("starling satellites list"));
+  from.daemon.satellites->in_sync = 1;
+  CHECK(worst_of(from, "satellites").level == Level::ok);
+  from.daemon.satellites = SatelliteMetrics{.removed = 1};
+  CHECK(worst_of(from, "satellites").level == Level::ok);
+}
+
 TEST_CASE("the advice for a satellite's full disk mentions its backlog, if it has one") {
   auto from = healthy();
   from.node.is_disk_low = from.node.is_disk_full = true;
