@@ -51,7 +51,7 @@ void SatelliteOffice::on_time(const node::Status& status) {
   conflict_rules_ = std::move(rules);
   if (std::exchange(needs_review_, false)) parts_.acceptor.review_links();
   observe_links();
-  counts_ = reports::count_satellites({directory_, presence_, now()}, status.max_ttl_seconds);
+  count_states(status);
   if (!status.is_ready() || !is_complete_ || !check_may_change()) return;
   if (auto due = presence_.take_due_documents(now()); !due.empty())
     write(std::move(due), false, [](bool) {});
@@ -253,6 +253,10 @@ void SatelliteOffice::observe_links() {
   for (const auto& link : parts_.node.satellite_links()) presence_.on_link_status(link, present);
 }
 
+void SatelliteOffice::count_states(const node::Status& status) {
+  counts_ = reports::count_satellites({directory_, presence_, now()}, status.max_ttl_seconds);
+}
+
 void SatelliteOffice::observe_members(const node::Status& status) {
   using enum membership::MemberState;
   std::map<core::NodeId, std::string> live{{parts_.id, status.name}};
@@ -286,6 +290,7 @@ void SatelliteOffice::carry_out(const resp::SatelliteOrder& order, const node::O
     if (!is_durable) return refuse("this node is currently refusing writes; see starling status");
     log(core::Severity::info, logged);
     parts_.acceptor.review_links();
+    count_states(parts_.node.status(parts_.loop.now(), node::Node::Members::none));
     answer(node::AdminResult{true, reply});
   });
 }

@@ -69,6 +69,7 @@ class SatelliteOffice final : public transport::SatelliteRegistry {
   void write(std::vector<policy::SatelliteDocument> documents, bool needs_space,
              std::function<void(bool)> done);
   void observe_links();
+  void count_states(const node::Status& status);
   void observe_members(const node::Status& status);
 
   core::Result<std::string> report(const resp::SatelliteOrder& order);

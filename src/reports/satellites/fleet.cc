@@ -65,7 +65,12 @@ std::string states_text(const SatelliteMetrics& metrics) {
 }
 
 api::Finding satellites_finding(const SatelliteMetrics& metrics) {
-  return metrics.problem.value_or(api::Finding{"satellites", api::Level::ok, states_text(metrics)});
+  if (metrics.problem) return *metrics.problem;
+  if (metrics.away == 0 || metrics.in_sync + metrics.behind > 0)
+    return {"satellites", api::Level::ok, states_text(metrics)};
+  // A member cannot tell a blocked port from shops that are closed, so this is never a failure.
+  return {"satellites", api::Level::warning, "no satellite is connected: " + states_text(metrics),
+          "nothing, if they are switched off; starling satellites list shows their last contact"};
 }
 
 std::string scopes_json(const policy::SatelliteDirectory& directory) {

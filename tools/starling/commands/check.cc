@@ -81,6 +81,13 @@ void list_offline(const Verdict& verdict, Output& output) {
   if (verdict.ignored.size() > doubts_shown_max) output.line(more_doubts(verdict.ignored.size()));
 }
 
+void note_unchecked_satellites(const api::Status& status, Output& output) {
+  const auto all = status.satellites_in_sync + status.satellites_behind + status.satellites_away;
+  if (all == 0) return;
+  output.note(plural(all, "satellite was", "satellites were") +
+              " not checked; for those, use starling satellites wait SCOPE");
+}
+
 constexpr auto nothing_compared = "no other member is reachable, so nothing was compared";
 
 bool is_alone(const Verdict& verdict) { return verdict.members == 1 && !verdict.ignored.empty(); }
@@ -332,6 +339,7 @@ Outcome<Exit> run(const Check& command, Context context) {
   } else {
     command.skips_offline ? list_offline(checked.verdict, context.output)
                           : note_unchecked(checked.verdict, context.output);
+    note_unchecked_satellites(status, context.output);
     if (checked.is_second_round && !checked.verdict.is_equal()) {
       context.output.note(
           "every member was in sync once, but new writes arrived and the second comparison did not "

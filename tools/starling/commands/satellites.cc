@@ -391,6 +391,8 @@ Outcome<Exit> await_satellites(const AwaitSatellites& command, Context context) 
   output.end_progress();
   if (!output.printed_json(progress.line)) show_progress(progress, output);
   if (!progress.behind.empty()) return Exit::no;
+  const bool is_any_connected = progress.complete > 0 || !progress.elsewhere.empty();
+  if (!is_any_connected && !progress.away.empty()) return Exit::no;
   if (progress.elsewhere.empty() || command.is_only_here) return Exit::yes;
   output.note(fmt::format(
       "to check those, run starling check here, and then on their member: starling satellites wait "
@@ -505,8 +507,8 @@ Waits for the writes that this member has, and for the satellites that are conne
 have just lost their link. All others are named.
 
 Exits with 0 if every connected satellite has confirmed the writes, even if others are away.
-Exits with 1 after the timeout, or if satellites are connected to another member. In that case,
-run starling check, and then this command with --here on each of those members.
+Exits with 1 after the timeout, if all are away, or if some are connected to another member. In
+the last case, run starling check, and then this command with --here on each of those members.
 )"};
   auto& options = command.runs<AwaitSatellites>(await_satellites);
   command.add("SCOPE", options.scope, "The scope whose satellites to wait for");
