@@ -308,6 +308,15 @@ TEST_CASE("expelling a satellite revokes its shared invitation, and names the ot
   CHECK(office.remove("other", true) == "other was removed");
 }
 
+TEST_CASE("expelling a satellite revokes every invitation that its key has used") {
+  Member office;
+  const std::vector invitations{office.invite(), office.invite(), office.invite()};
+  for (const auto& invitation : invitations) office.enrol(invitation, 'a');
+  office.enrol(invitations[0], 'a');
+  office.remove("s1", true);
+  for (const auto& invitation : invitations) CHECK(office.present(invitation).is_revoked);
+}
+
 TEST_CASE("a month after a removal, only the reservation of the name is left") {
   Office office;
   office.connect();
