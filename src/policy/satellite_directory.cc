@@ -271,10 +271,14 @@ std::expected<HostDocument, Refusal> SatelliteDirectory::admit(const InvitationD
                                                                bool is_members_name,
                                                                const Circumstances& around) const {
   const bool is_shared = invitation.name.empty();
+  const auto id = core::to_hex(invitation.id);
   if (const auto known = hosts_.find(key); known != hosts_.end()) {
     auto host = known->second;
     // Its settings may have a new invitation, which a thief would get and an expulsion must revoke.
-    if (refusal_of(invitation, around) == Refusal::none) host.invitation = invitation.id;
+    if (refusal_of(invitation, around) == Refusal::none) {
+      host.invitation = invitation.id;
+      if (!std::ranges::contains(host.invitations, id)) host.invitations.push_back(id);
+    }
     // The first answer may have been lost, and the invitation may have ended since.
     if (grant_of(known->second)) return host;
     if (is_shared && is_removed(host)) return std::unexpected(Refusal::removed);
@@ -300,7 +304,8 @@ std::expected<HostDocument, Refusal> SatelliteDirectory::admit(const InvitationD
                       .admitted_ms = around.now_ms,
                       .invitation = invitation.id,
                       .scope = invitation.scope,
-                      .expiry_ms = scope->second.host_expiry_ms(around.now_ms)};
+                      .expiry_ms = scope->second.host_expiry_ms(around.now_ms),
+                      .invitations = {id}};
 }
 
 // ---- an operator's orders -----------------------------------------------------------------------
@@ -387,29 +392,33 @@ core::Result<SatelliteChange> SatelliteDirectory::remove(const std::string& name
     documents.push_back(to_document(host));
     documents.push_back(to_document(report_about(host), host));
 
-    const auto id = core::to_hex(host.invitation);
-    const auto used = invitations_.find(id);
-    const bool is_known = used != invitations_.end();
-    const bool is_named = is_known && !used->second.name.empty();
-    if (is_known && (is_named || expels))
-      documents.push_back(revocation_of(used->second, around.now_ms));
-    if (is_named) continue;
-    if (expels) {
-      reply += fmt::format("; its invitation {} was revoked{}", id, others_admitted_with(host));
-    } else if (is_known && refusal_of(used->second, around) == Refusal::none) {
-      reply += "; its invitation still admits hosts, until you run starling satellites invite " +
-               ("--revoke " + id);
+    for (const auto& id : host.invitations) {
+      const auto used = invitations_.find(id);
+      const bool is_known = used != invitations_.end();
+      const bool is_named = is_known && !used->second.name.empty();
+      if (is_known && (is_named || expels))
+        documents.push_back(revocation_of(used->second, around.now_ms));
+      if (is_named) continue;
+      if (expels) {
+        reply +=
+            fmt::format("; its invitation {} was revoked{}", id, others_admitted_with(id, name));
+      } else if (is_known && refusal_of(used->second, around) == Refusal::none) {
+        reply += "; its invitation still admits hosts, until you run starling satellites invite " +
+                 ("--revoke " + id);
+      }
     }
   }
   return change;
 }
 
 // The end of a sentence. It names the newest hosts, because a thief's are probably among them.
-std::string SatelliteDirectory::others_admitted_with(const HostDocument& host) const {
+std::string SatelliteDirectory::others_admitted_with(const std::string& invitation,
+                                                     const std::string& name) const {
   constexpr std::size_t named_max = 10;
   auto others = owners();
   std::erase_if(others, [&](const auto* other) {
-    return other->invitation != host.invitation || other->name == host.name || is_removed(*other);
+    if (!std::ranges::contains(other->invitations, invitation)) return true;
+    return other->name == name || is_removed(*other);
   });
   if (others.empty()) return "";
   std::ranges::sort(others, std::greater{}, &HostDocument::admitted_ms);

@@ -110,7 +110,7 @@ class SatelliteDirectory {
   Table<core::Hlc> moves_of(const HostDocument& host) const;
   bool is_full() const;
   bool is_free(std::string_view name, const Circumstances& around) const;
-  std::string others_admitted_with(const HostDocument& host) const;
+  std::string others_admitted_with(const std::string& invitation, const std::string& name) const;
 
   Table<Record> records_;  // All documents.
   Table<ScopeDocument> scopes_;

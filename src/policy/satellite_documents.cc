@@ -250,23 +250,26 @@ std::optional<InvitationDocument> decode_invitation(std::string_view id, core::B
 
 SatelliteDocument to_document(const HostDocument& host) {
   using core::little_endian;
-  const auto& [key, name, generation, admitted_ms, invitation, scope, secret, expiry_ms] = host;
+  const auto& [key, name, generation, admitted_ms, invitation, scope, secret, expiry_ms,
+               invitations] = host;
   return {"host/" + key,
           pack({name, little_endian(generation), little_endian(admitted_ms),
-                little_endian(invitation), scope, secret}),
+                little_endian(invitation), scope, secret, pack(invitations)}),
           expiry_ms};
 }
 
 std::optional<HostDocument> decode_host(std::string_view id, const SatelliteDocument& document) {
   PartReader in{document.value};
-  const HostDocument host{.key = std::string{id},
+  HostDocument host{.key = std::string{id},
                           .name = in.bytes(),
                           .generation = in.number(),
                           .admitted_ms = in.number(),
                           .invitation = in.number(),
                           .scope = in.bytes(),
                           .secret = in.bytes(),
-                          .expiry_ms = document.expiry_ms};
+                          .expiry_ms = document.expiry_ms,
+                          .invitations = unpacked(in.view())};
+  if (host.invitations.empty()) host.invitations.push_back(core::to_hex(host.invitation));
   if (host.secret.size() != satellite::secret_bytes) return std::nullopt;
   if (!satellite::is_name(host.name) || !satellite::is_name(host.scope)) return std::nullopt;
   return host;

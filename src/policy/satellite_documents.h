@@ -100,10 +100,13 @@ struct HostDocument {
   std::string name{};
   std::uint64_t generation = 0;
   std::uint64_t admitted_ms = 0;
-  std::uint64_t invitation = 0;
-  std::string scope{};  // Unless it was moved.
+  std::uint64_t invitation = 0;  // The last one that it has used.
+  std::string scope{};           // Unless it was moved.
   core::Bytes secret{};
   std::uint64_t expiry_ms = 0;
+  // The ids of all that it has used, beginning with the one that has admitted it. Only an open
+  // invitation is added, so it takes an operator to make this list grow.
+  std::vector<std::string> invitations{};
 };
 
 enum class SatelliteState : std::uint8_t { in_sync, behind, away, removed };
