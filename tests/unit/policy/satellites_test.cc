@@ -508,6 +508,22 @@ TEST_CASE("with forget-after, a host stays while it is linked, and its name is f
   CHECK(office.directory.hosts().empty());
 }
 
+TEST_CASE("a forgotten host keeps its move only if the same invitation admits it again") {
+  Member office;
+  office.write(office.directory.set_scope(scope_with({"wages:"}, "wide")));
+  const auto first = office.invite();
+  office.enrol(first, 'a');
+  office.write(office.directory.move("s1", "wide"));
+  office.enrol(office.invite(), 'a');  // Its settings have a new invitation.
+  CHECK(office.grant('a')->scope.name == "wide");
+  office.directory.erase("host/" + key('a'));
+  office.enrol(first, 'a');
+  CHECK(office.grant('a')->scope.name == "wide");
+  office.directory.erase("host/" + key('a'));
+  office.enrol(office.invite(), 'a');
+  CHECK(office.grant('a')->scope.name == "shops");
+}
+
 TEST_CASE("a change of forget-after also applies to a host that is away") {
   Office office;
   office.forget_after(1h);
