@@ -33,8 +33,10 @@ std::string key_of_removal(std::string_view name, std::uint64_t generation) {
   return fmt::format("removed/{}/{}", name, generation);
 }
 
+// A move outlasts a host that is forgotten, and must not override the scope of a later invitation.
 std::string prefix_of_moves(const HostDocument& host) {
-  return fmt::format("move/{}/{}/{}/", host.name, host.generation, host.key);
+  return fmt::format("move/{}/{}/{}/{}/", host.name, host.generation, host.key,
+                     host.invitations.front());
 }
 
 SatelliteDocument revocation_of(InvitationDocument invitation, std::uint64_t now_ms) {

@@ -7,7 +7,8 @@
 //   link/NAME                            the last report about a satellite; expires with its host
 //   upload/NAME                          what the members have of its uploads: satellite/receipt.h
 //   removed/NAME/GENERATION              empty
-//   move/NAME/GENERATION/KEY_HASH/SCOPE  empty; the one with the latest stamp counts
+//   move/NAME/GENERATION/KEY_HASH/FIRST_INVITATION/SCOPE
+//                                        empty; the one with the latest stamp counts
 //
 // A name's *generation* counts its removals. A removal is a document of its own, so no concurrent
 // write can undo it, and it also ends the hosts and invitations that other members are still adding
