@@ -99,6 +99,20 @@ TEST_CASE("a refusal that cannot end by itself fails immediately") {
   CHECK(about("upstream", offline(ConnectionFailure::Kind::refused, busy)).level == Level::warning);
 }
 
+TEST_CASE("a removed satellite is not told to wait, and one that has left is not in trouble") {
+  auto from = offline(ConnectionFailure::Kind::refused, satellite::Refusal::removed);
+  from.node.uploads = satellite::UploadStatus{.age = 5s};
+  CHECK(about("uploads", from).fix.contains("upstream check"));
+
+  from.node.uploads = satellite::UploadStatus{.problem = satellite::UploadStatus::Problem::left};
+  from.node.leave.state = node::LeaveState::removed;
+  CHECK(about("upstream", from).level == Level::warning);
+  CHECK(about("upstream", from).text.starts_with("this satellite has left its cluster"));
+  CHECK(about("uploads", from).topic.empty());
+  from.node.satellite->data_age = 100s;
+  CHECK(about("upstream", from).level == Level::failure);
+}
+
 TEST_CASE("each problem that the upstream cannot diagnose, and each shortfall, has its advice") {
   std::set<std::string> advice;
   using enum satellite::LinkProblem;
