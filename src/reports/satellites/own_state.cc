@@ -162,11 +162,15 @@ Level level_by_age(const node::Status& status) {
 
 Finding offline_finding(const node::Status& status, const ConnectionStatus& connection) {
   const auto& mirror = *status.satellite;
+  // The operator has asked for this. It becomes a failure only if the host goes on serving.
+  if (status.leave.state == node::LeaveState::removed) {
+    return {"upstream", level_by_age(status),
+            "this satellite has left its cluster" + last_in_sync_text(mirror),
+            "stop starlingd, and delete its data directory"};
+  }
   auto remedy = remedy_for(connection, mirror);
   if (const auto at = remedy.advice.find("NAME"); at != std::string::npos && status.uploads)
     remedy.advice.replace(at, 4, connection.name.empty() ? "NAME" : connection.name);
-  if (status.leave.state == node::LeaveState::removed)
-    remedy.advice = "stop starlingd, and delete its data directory";
   return {"upstream", remedy.needs_operator ? Level::failure : level_by_age(status),
           why_offline(connection) + last_in_sync_text(mirror) +
               node::retry_text(connection.retry_in.value_or(core::Duration{})),
@@ -309,7 +313,7 @@ Finding uploads_finding(const satellite::UploadStatus& uploads, bool is_linked) 
             "would have covered them. Restart starlingd to clear this warning"};
   }
   if (!is_linked && uploads.age)
-    return {"uploads", Level::warning, backlog, "keep this disk until the link works again"};
+    return {"uploads", Level::warning, backlog, "keep this disk, and see the upstream check"};
   if (is_late)
     return {"uploads", Level::warning, backlog, "wait; starling check shows the progress"};
   return {"uploads", Level::ok, backlog};
@@ -363,7 +367,7 @@ void add_mirror_findings(const node::Status& status, const ConnectionStatus& con
     findings.push_back(mirrored_data_finding(status, connection));
   }
   if (mirror.scope) findings.push_back(scope_finding(mirror));
-  if (status.uploads)
+  if (status.uploads && status.leave.state != node::LeaveState::removed)
     findings.push_back(
         uploads_finding(*status.uploads, mirror.state != MirrorStatus::State::offline));
   if (!status.pairs.is_in_use()) return;
