@@ -92,7 +92,8 @@ with Cluster(count=3) as cluster:
 
     with checks.case("after the leave, a revoked invitation and one from another cluster erase nothing"):
         shop.redis("SET", "orders:last", "4711")
-        shop.cli("cluster", "leave", "--yes", check=True)
+        left = shop.cli("cluster", "leave", "--yes", check=True)
+        contains(left.stdout + left.stderr, "starling join INVITATION")
         revoked = office.satellite_invitation("shops")
         office.cli("satellites", "invite", "--revoke", revoked, check=True)
         contains(refusal_of(shop, revoked), "revoked")
