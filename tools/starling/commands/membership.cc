@@ -96,7 +96,8 @@ Outcome<Exit> run(const Leave& command, Context context) {
   if (report.state == api::LeaveState::removed) {
     output.next(satellite ? "stop starlingd, and delete its data directory"
                           : "stop starlingd. You can delete its data directory, but keep the one "
-                            "on the host that took over, which may hold the only copy");
+                            "on the host that took over, which may hold the only copy. To make "
+                            "this host a satellite instead, run starling join INVITATION");
     return Exit::yes;
   }
   if (report.accepts_writes) output.note("the node is accepting writes");
