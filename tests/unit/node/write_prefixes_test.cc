@@ -362,6 +362,26 @@ TEST_CASE_FIXTURE(Owner, "an old copy of the disk never erases newer rows") {
   CHECK((content_of(b, "s:2") == "none 0") == has_rule);
 }
 
+TEST_CASE_FIXTURE(Owner, "a member does not count a satellite with blocked uploads as in sync") {
+  const auto old_disk = shop.store;
+  shop.set("s:1", "new");
+  settle();
+  wait(1min);
+  REQUIRE(a.node.satellite_links().front().is_in_sync);
+
+  restart_shop(old_disk);
+  connect(a);
+  wait(1min);
+  REQUIRE(uploads().problem == Problem::old_copy);
+  CHECK_FALSE(a.node.satellite_links().front().is_in_sync);
+
+  // It still confirms its downloads to `starling satellites wait`.
+  a.set("p:1", "v");
+  const auto written = a.node.change_log_end();
+  wait(3s);
+  CHECK(a.node.satellite_links().front().holds_up_to >= written);
+}
+
 TEST_CASE_FIXTURE(Owner, "an old copy stops when a higher number reaches its upstream") {
   const auto old_disk = shop.store;
   partition();
