@@ -149,6 +149,8 @@ struct Poll {
   # Even if nothing has changed.
   incomplete @3 :Bool;
   # The satellite may be missing changes up to `after`.
+  uploadsBlocked @4 :Bool;
+  # The satellite cannot upload some of its writes, so the members report it as behind.
 }
 
 struct Hurry {

@@ -193,9 +193,7 @@ std::uint64_t backlog_keys(const UploadStatus& uploads) { return uploads.backlog
 core::Duration backlog_age(const UploadStatus& uploads) {
   return uploads.age.value_or(core::Duration{});
 }
-bool is_blocked(const UploadStatus& uploads) {
-  return uploads.problem > UploadStatus::Problem::rate;
-}
+bool is_blocked(const UploadStatus& uploads) { return uploads.is_blocked(); }
 bool has_link(const MirrorStatus& mirror) { return mirror.state != MirrorStatus::State::offline; }
 bool is_in_sync(const MirrorStatus& mirror) { return mirror.state == MirrorStatus::State::in_sync; }
 std::size_t prefixes_loading(const MirrorStatus& mirror) { return mirror.loading.size(); }

@@ -56,6 +56,7 @@ struct Poll {
   bool wants_reply = false;  // Even if nothing has changed.
   // The satellite may be missing changes up to `after`, because it has refused records.
   bool is_incomplete = false;
+  bool are_uploads_blocked = false;  // See UploadStatus::is_blocked.
   friend bool operator==(const Poll&, const Poll&) = default;
 };
 

@@ -249,7 +249,8 @@ void Mirror::poll(Link& link) {
   if (position_ == 0) inherited_up_to_ = std::max(storage_.index.largest_hlc(), clock_.hlc());
   Poll request{.after = position_,
                .wants_reply = !link.at_end_at || link.is_asking,
-               .is_incomplete = !is_complete() || is_clock_ahead()};
+               .is_incomplete = !is_complete() || is_clock_ahead(),
+               .are_uploads_blocked = callbacks_.are_uploads_blocked()};
   if (is_complete()) request.bounds = replica_.writer.heard().gaps(limits::bounds_max);
   link.is_polling = true;
   link.is_hurried = request.wants_reply;

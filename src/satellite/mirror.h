@@ -40,6 +40,8 @@ class Mirror {
     std::function<void(const core::Bytes& key)> on_dropped;
     // A poll has been answered. Has Changed::overwritten.
     std::function<void(std::uint16_t)> on_polled;
+    // Each poll tells the upstream.
+    std::function<bool()> are_uploads_blocked;
   };
 
   // The references must outlive this object. `saved`: as persisted in ports::Meta::satellite.

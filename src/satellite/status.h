@@ -133,6 +133,7 @@ struct UploadStatus {
   std::uint64_t missing_entries = 0;
   std::uint64_t rows_downloaded = 0;
 
+  bool is_blocked() const { return problem > Problem::rate; }
   void note(Problem found, core::BytesView encoded_key = {});
   void note_unsent(core::Hlc made, core::Hlc now);
 };
@@ -143,7 +144,7 @@ struct LinkStatus {
   // The satellite has reported that it holds all changes up to here. Zero while it is comparing for
   // the first time on this link, or after a gap.
   LogPosition holds_up_to = 0;
-  bool is_in_sync = false;  // It has lately held everything.
+  bool is_in_sync = false;  // It has lately held everything, and its uploads are not blocked.
   core::Duration heard_ago{};
 };
 

@@ -138,6 +138,7 @@ void Upstream::on_poll(Link& link, const Poll& poll) {
   link.holds_up_to = poll.is_incomplete ? 0 : link.was_at_end ? poll.after : link.holds_up_to;
   if (poll.is_incomplete) link.in_sync_at.reset();
   if (!poll.is_incomplete && link.was_at_end) link.in_sync_at = clock_.instant();
+  link.are_uploads_blocked = poll.are_uploads_blocked;
   scan_soon();
 }
 
@@ -152,9 +153,10 @@ std::vector<LinkStatus> Upstream::links() const {
     const bool lacks_changes = std::ranges::any_of(
         link.topics, [&](const auto* topic) { return topic->has_news_after(link.holds_up_to); });
     const bool holds_all = link.in_sync_at && !lacks_changes;
+    const bool is_recent = link.in_sync_at && now < *link.in_sync_at + limits::in_sync_for;
     all.push_back({.link = id,
                    .holds_up_to = holds_all ? log_.end() : link.holds_up_to,
-                   .is_in_sync = link.in_sync_at && now < *link.in_sync_at + limits::in_sync_for,
+                   .is_in_sync = is_recent && !link.are_uploads_blocked,
                    .heard_ago = now - link.asked_at});
   }
   return all;

@@ -72,6 +72,7 @@ class Upstream {
     LogPosition sent_up_to = 0;
     LogPosition holds_up_to = 0;
     std::optional<core::Instant> in_sync_at{};
+    bool are_uploads_blocked = false;  // As of the last poll.
     bool was_at_end = false;  // The last poll was answered without a gap, and up to the end.
   };
 

@@ -113,6 +113,7 @@ void fields(auto& pass, Is<satellite::Poll> auto& poll) {
   pass.optional(FIELD(Bounds), poll.bounds, polled_bounds);
   pass(FIELD(WantsReply), poll.wants_reply);
   pass(FIELD(Incomplete), poll.is_incomplete);
+  pass(FIELD(UploadsBlocked), poll.are_uploads_blocked);
 }
 
 void fields(auto&, Is<satellite::Hurry> auto&) {}

@@ -58,7 +58,12 @@ satellite::Mirror::Callbacks SatelliteLinks::mirror_callbacks() {
                                        .has_source = watermarks.vouched_ms != 0});
               },
           .on_dropped = [this](const core::Bytes& key) { shared_.key_changes.on_dropped(key); },
-          .on_polled = [this](std::uint16_t overwritten) { uploader_->on_polled(overwritten); }};
+          .on_polled = [this](std::uint16_t overwritten) { uploader_->on_polled(overwritten); },
+          .are_uploads_blocked =
+              [this] {
+                const auto uploads = uploader_->status();
+                return uploads && uploads->is_blocked();
+              }};
 }
 
 std::optional<satellite::Declined::Reason> SatelliteLinks::refusal() const {
