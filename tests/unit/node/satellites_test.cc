@@ -547,6 +547,26 @@ TEST_CASE_FIXTURE(Fleet, "a comparison pays for what it reads, even if its repli
   CHECK(replies <= 6);
 }
 
+TEST_CASE_FIXTURE(Fleet, "a comparison pays for the pieces that the upstream fails to divide") {
+  for (int i = 0; i < 500; ++i) a.set("p:" + std::to_string(i), "v");
+  wait(5s);
+  a.deliver(SatelliteLinkUp{{++id.value}, std::make_shared<const Scope>(scope)});
+  const satellite::Divide::Piece piece{.range = core::range_of_prefix("p:"), .level = 0};
+  satellite::Divide divide{.bytes_max = 64 * 1024};
+  divide.pieces.assign(32, piece);
+  int replies = 0;
+  a.deliver(SatelliteMessageReceived{id, satellite::Request{divide}});
+  for (int step = 0; step < 100; ++step) {
+    pass(10ms, 10ms);
+    if (std::exchange(a.satellite_messages, {}).empty()) continue;
+    ++replies;
+    a.deliver(SatelliteMessageReceived{id, satellite::Request{divide}});
+  }
+  // Each one is charged a megabyte, and the rate is 4 MiB a second.
+  CHECK(replies >= 3);
+  CHECK(replies <= 6);
+}
+
 // ---- scopes -------------------------------------------------------------------------------------
 
 TEST_CASE_FIXTURE(Fleet, "a satellite gets a new prefix, and erases one that was removed") {

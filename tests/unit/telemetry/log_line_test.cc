@@ -81,5 +81,17 @@ TEST_CASE("the log counts suppressed repeats, and writes nothing below its level
   CHECK(log.dropped() == 0);
 }
 
+TEST_CASE("lines about one satellite are repeats, whatever its address") {
+  Log log{{.least = core::Severity::info, .format = LogFormat::logfmt, .node = "test"}};
+  const auto connect = [&](const std::string& name, const std::string& address) {
+    log.write({core::Severity::info, "satellites", name + " has connected from " + address},
+              {noon, at});
+  };
+  for (const auto* const address : {"10.0.0.1", "10.0.0.2", "[2001:db8::1]"})
+    connect("s17", address);
+  connect("s18", "10.0.0.1");
+  CHECK(log.held_back() == 2);
+}
+
 }
 }
