@@ -54,6 +54,8 @@ inline constexpr std::size_t comparisons_served_max = 4;
 inline constexpr std::size_t polls_served_max = 32;
 // A small reply can take megabytes of reading, so that counts against the repair rate, too.
 inline constexpr std::size_t listed_bytes_per_charged_byte = 8;
+// A division that is given up has taken up to a millisecond, and leaves almost nothing to send.
+inline constexpr std::size_t charged_bytes_per_failed_division = 32 * 1024;
 // How often either side checks whether its replica can be read again.
 inline constexpr auto busy_pause = 20ms;
 

@@ -40,6 +40,15 @@ Reply::Body reply_of(diff::Body answer) {
   return matched;
 }
 
+// A range within one leaf does not count, because nothing is visited for it.
+std::size_t failed_divisions_in(const Divided& divided, const merkle::Index& index) {
+  std::size_t failed = 0;
+  for (const auto& division : divided.divisions) {
+    if (division.boundaries.empty() && index.top_level(division.range).has_value()) ++failed;
+  }
+  return failed;
+}
+
 // Whether a delete of its key has removed the logged element. That delete is in the log, too.
 bool was_swept(const ChangeLog::Entry& entry, const std::vector<ports::KeyedRecord>& bases) {
   if (!core::is_element(entry.key) || core::is_share(entry.key)) return false;
@@ -274,6 +283,10 @@ void Upstream::serve_comparison(LinkId id, Request request) {
                [this, done](diff::Body answer, std::size_t listed_bytes) {
                  unpaid_bytes_ += listed_bytes / limits::listed_bytes_per_charged_byte;
                  auto body = reply_of(std::move(answer));
+                 if (const auto* const divided = std::get_if<Divided>(&body)) {
+                   unpaid_bytes_ += failed_divisions_in(*divided, host_.index()) *
+                                    limits::charged_bytes_per_failed_division;
+                 }
                  if (const auto* const matched = std::get_if<Matched>(&body)) {
                    for (const auto& one : matched->records)
                      replica_.writer.on_sent_to_peer(one.record);

@@ -48,6 +48,14 @@ std::string with_words_replaced(std::string_view text, Replace replace) {
   return result;
 }
 
+std::string without_ip_addresses(std::string_view text) {
+  return with_words_replaced(text, [](const std::string& word) {
+    const bool is_address =
+        std::ranges::count(word, '.') == 3 || std::ranges::count(word, ':') >= 2;
+    return is_address ? std::string{} : word;
+  });
+}
+
 bool is_bare(std::string_view text) {
   return !text.empty() && std::ranges::all_of(text, [](char byte) {
     return byte > ' ' && byte < '\x7f' && byte != '"' && byte != '=' && byte != '\\';
@@ -160,8 +168,10 @@ void Log::write(const core::Notice& notice, core::Now now, const MemberLookup& m
   // A number in an alarm may be a key that the operator needs.
   const bool keeps_numbers =
       notice.severity == core::Severity::alarm || options_.least == core::Severity::debug;
-  const auto kind = std::string{name_of(notice.severity)} + " " + notice.topic + " " +
-                    (keeps_numbers ? notice.text : without_numbers(notice.text, members));
+  auto pattern = keeps_numbers ? notice.text : without_numbers(notice.text, members);
+  // These lines name their satellite, and a hostile one can use a new address for each connection.
+  if (!keeps_numbers && notice.topic == "satellites") pattern = without_ip_addresses(pattern);
+  const auto kind = std::string{name_of(notice.severity)} + " " + notice.topic + " " + pattern;
   const core::Notice named{notice.severity, notice.topic,
                            with_names(notice.text, members, notice.to_forget)};
   if (repeats_.admit(kind, named, now)) {
