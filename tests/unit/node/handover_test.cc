@@ -143,6 +143,20 @@ TEST_CASE_FIXTURE(Members, "leave: the receiver is responsible for the writes th
   }
 }
 
+TEST_CASE_FIXTURE(Members, "leave: warns if unreachable members may have forgotten the receiver") {
+  bool is_cut_off = false;
+  SUBCASE("all members are present") {}
+  SUBCASE("one is unreachable") {
+    is_cut_off = true;
+    send_away(c);
+    pass(1min);
+  }
+  leave(a);
+  pass(5s);
+  REQUIRE(a.node.leave_state() == LeaveState::removed);
+  CHECK(progress_of(a).contains("If they have forgotten n2") == is_cut_off);
+}
+
 TEST_CASE_FIXTURE(Members, "leave: refused for the only member, and with a rescue list") {
   Persisted persisted;
   std::string advice = "starling backup create";
