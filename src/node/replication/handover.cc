@@ -280,6 +280,12 @@ void Handover::fail_leave(std::string why) {
 void Handover::commit_leave(core::NodeId receiver) {
   if (auto why = reason_to_stay(); !why.empty()) return fail_leave(std::move(why));
   receiver_ = receiver;
+  // Any one member can forget the receiver. But waiting for all would keep a shop from leaving
+  // while another one is closed.
+  may_receiver_be_forgotten_ =
+      std::ranges::any_of(parts_.joining.roster().ids(), [this](core::NodeId id) {
+        return id != shared_.options.id && !parts_.members.members().is_present(id);
+      });
   writer_.set_handed_over_to(receiver);
   storage_.records.write_meta(ports::Meta::left_as, core::little_endian(shared_.options.id.value));
   enter(State::awaiting_removal);
@@ -318,6 +324,12 @@ LeaveStatus Handover::status() const {
       break;
     case LeaveState::removed:
       status.text = shared_.options.name + " has left the cluster: " + held();
+      if (may_receiver_be_forgotten_) {
+        status.text += fmt::format(
+            ", but some members were unreachable. If they have forgotten {}, the data stays "
+            "outside the cluster until that host rejoins",
+            status.receiver);
+      }
       break;
   }
   return status;

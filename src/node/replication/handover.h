@@ -138,6 +138,7 @@ class Handover {
   core::NodeId receiver_;           // The member that has confirmed this process's leave.
   std::string failure_;             // Why the last leave has failed.
   OnHandedOver on_stopped_;
+  bool may_receiver_be_forgotten_ = false;  // Some member was unreachable when it confirmed.
   // A member that was shutting down held all writes of this store up to this last_stamp().
   std::optional<core::Hlc> shared_up_to_;
   std::optional<Inheritance> inheritance_;
