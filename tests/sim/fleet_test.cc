@@ -7,9 +7,11 @@
 #include <algorithm>
 #include <chrono>
 #include <ranges>
+#include <variant>
 
 #include "core/key.h"
 #include "core/limits.h"
+#include "node/limits.h"
 #include "sim/scenes.h"
 
 namespace starling::sim::fleet_test {
@@ -331,6 +333,38 @@ TEST_CASE("a host that dies just before the cluster becomes large is found dead"
     fleet.run_for(30s);
     CHECK(fleet.knows_who_is_alive());
   }
+}
+
+// The restarted neighbours learn from a bystander that the dead member is alive.
+TEST_CASE("a member that dies while its neighbours restart is found dead") {
+  constexpr std::size_t hosts = node::limits::small_cluster_members_max + 1;
+  constexpr std::size_t dead = hosts - 1;
+  Fleet fleet{{.hosts = hosts}};
+  fleet.found(hosts);
+  fleet.run_for(node::limits::link_unwanted_for + 30s);
+  REQUIRE(fleet.knows_who_is_alive());
+  const auto dead_id = fleet.host(dead).id();
+
+  std::size_t bystander = 0;
+  while (std::ranges::contains(fleet.host(bystander).node().neighbours(), dead_id)) ++bystander;
+  REQUIRE(bystander != dead);
+
+  // All other hosts lose power, and all but one of them come back.
+  for (std::size_t host = 0; host < hosts; ++host) {
+    if (host != bystander) fleet.lose_power(host);
+  }
+  fleet.run_for(1s);
+  for (std::size_t host = 0; host < hosts; ++host) {
+    if (host != bystander && host != dead) fleet.start(host);
+  }
+  fleet.run_for(2min);
+  CHECK(fleet.knows_who_is_alive());
+
+  fleet.deliver(bystander, node::LocalForget{fleet.reply_to(bystander), core::to_text(dead_id)});
+  REQUIRE(fleet.run_until([&] { return !fleet.replies.empty(); }, 5s));
+  const auto* const result = std::get_if<node::AdminResult>(&fleet.replies.front());
+  REQUIRE(result != nullptr);
+  CHECK(result->is_done);
 }
 
 TEST_CASE_FIXTURE(Founded, "a publication follows the writes around frozen members") {
