@@ -74,6 +74,7 @@ void Neighbours::on_changed(const membership::Changed& change) {
 }
 
 void Neighbours::recall(core::NodeId id) {
+  recalled_.insert(id);
   if (is_large_ || std::ranges::contains(reached_, id)) lose(id);
 }
 
@@ -114,6 +115,7 @@ void Neighbours::on_link_up(core::NodeId peer, bool continues) {
   }
   for (auto* const members : {&skipped_, &lost_, &watched_}) members->erase(peer);
   were_metered_.erase(peer);
+  recalled_.erase(peer);
   must_update_ = true;
 }
 
@@ -505,16 +507,22 @@ void Neighbours::end_watches(membership::Effects& effects) {
 }
 
 // A member behind a router cannot be reached either, so that alone is no reason to suspect it. But
-// if its neighbours have died with it, no other node will.
+// if its neighbours have died with it, or have restarted since, no other node will.
 void Neighbours::skip_unreachable(membership::Effects& effects) {
   for (auto& [id, chosen] : chosen_) {
     if (links_.is_up(id)) continue;
     if (!chosen.unlinked_since) chosen.unlinked_since = instant();
     if (instant() < *chosen.unlinked_since + limits::neighbour_timeout) continue;
     skipped_.insert_or_assign(id, instant());
-    if (chosen.follows_gone && !is_isolated_ && !acts_as_spoke_ && role_of(id) != Role::spoke)
-      members_.suspect(id, instant(), effects);
     must_update_ = true;
+    if (is_isolated_ || acts_as_spoke_ || role_of(id) == Role::spoke) continue;
+    // A small cluster leaves its former neighbours to suspect_unwatched().
+    const bool was_neighbour = is_large_ && recalled_.contains(id);
+    if (!chosen.follows_gone && !was_neighbour) continue;
+    members_.suspect(id, instant(), effects);
+    // Once is enough: a member that refutes the suspicion has other neighbours.
+    const auto* const member = members_.members().find(id);
+    if (member != nullptr && member->state != membership::MemberState::alive) recalled_.erase(id);
   }
   if (is_large_ && chosen_.empty() && is_isolated_ && !skipped_.empty()) {
     skipped_.clear();

@@ -220,6 +220,8 @@ class Neighbours {
   core::Instant
       linked_at_;  // When this node was last seen with a link that leads out, or the start.
   std::set<core::NodeId> dialled_;
+  // Neighbours of an earlier process that this one has neither linked to nor suspected.
+  std::set<core::NodeId> recalled_;
   std::set<core::NodeId> were_metered_;  // Their last link was metered. Only in small clusters.
   std::map<core::NodeId, core::Instant> skipped_;  // When they were found unreachable.
   Deadlines lost_;                                 // Their link was lost: dialled.
