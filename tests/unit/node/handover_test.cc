@@ -157,6 +157,22 @@ TEST_CASE_FIXTURE(Members, "leave: warns if unreachable members may have forgott
   CHECK(progress_of(a).contains("If they have forgotten n2") == is_cut_off);
 }
 
+TEST_CASE_FIXTURE(Members, "leave: fails immediately on a host that must rejoin first") {
+  const auto refuse = [this] { a.deliver(PeerRefused{"host-2:1", {2}, LinkRefusal::absent, true}); };
+  send_away(a);
+  leave(a);
+  refuse();
+  CHECK(a.node.leave_state() == LeaveState::failed);
+  CHECK(progress_of(a).contains("must rejoin first"));
+  CHECK_FALSE(try_write(a));
+
+  // Another attempt does not hold up the rejoin.
+  leave(a);
+  CHECK(a.starts_anew.empty());
+  refuse();
+  CHECK(a.starts_anew.size() == 1);
+}
+
 TEST_CASE_FIXTURE(Members, "leave: refused for the only member, and with a rescue list") {
   Persisted persisted;
   std::string advice = "starling backup create";
