@@ -259,6 +259,8 @@ std::string Handover::reason_to_stay() const {
   if (parts_.readiness.is_forgotten())
     return "it was forgotten, so no member accepts its data; starling doctor explains how to "
            "rejoin";
+  if (parts_.joining.must_rejoin())
+    return "it was removed automatically and must rejoin first, which it does by itself";
   if (shared_.is_frozen()) return "it is frozen; run starling node thaw";
   if (parts_.calls.has_split_call()) return "a large command is still running; try again";
   if (storage_.records.rescued().total() > 0)

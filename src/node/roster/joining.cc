@@ -128,7 +128,8 @@ void Joining::on_keys_proved(core::NodeId peer, std::span<const core::Bytes> key
 void Joining::on_refused(const PeerRefused& refused) {
   if (!refused.keys.empty()) on_keys_proved(refused.peer, refused.keys);
   if (refused.is_by_peer && refused.reason == LinkRefusal::other_key) on_newer_key_known();
-  // A node that is leaving must not come back under another id.
+  if (refused.is_by_peer && is_temporary(refused.reason)) must_rejoin_ = true;
+  // A node that is leaving must not come back under another id. Its leave fails first.
   const bool is_staying =
       replica_.writer.refusal() != Refusal::leaving && replica_.writer.refusal() != Refusal::left;
   if (refused.is_by_peer && refused.reason == LinkRefusal::absent && is_staying)

@@ -119,6 +119,8 @@ class Joining {
   bool is_joiner() const { return identity_.phase == Phase::entered && roster().size() > 1; }
   // No other node is known to count this one as a member.
   bool is_alone() const { return roster().size() == 1 || is_joiner(); }
+  // A member has told this process that its id was removed as absent.
+  bool must_rejoin() const { return must_rejoin_; }
   // A change of the members is not durable yet. Meanwhile this node acknowledges nothing.
   bool is_committing() const { return rosters_.newest().hash() != roster().hash(); }
   // The previous id of this store, if it is still a member; else zero.
@@ -235,6 +237,7 @@ class Joining {
   StoredIdentity identity_;
   const bool has_started_as_joiner_ = identity_.phase == Phase::entered;
   bool may_have_sent_writes_ = false;  // By this process.
+  bool must_rejoin_ = false;
   RosterStore rosters_;
   UpgradeTracker upgrades_;
   std::map<core::NodeId, membership::PartHashes> parts_of_peers_;  // In their last introductions.
