@@ -226,6 +226,37 @@ TEST_CASE("a node that has written while ahead serves clients, and says when it 
   CHECK_FALSE((told.is_confirmed || told.is_synchronised));
 }
 
+TEST_CASE("a node that has been apart is not in sync during the last minute of its lead") {
+  Listener host;
+  host.step_wall(2min);
+  host.set("k", "v");
+  for (int round = 0; round < 14; ++round) host.keep_hearing(0s, with_source);
+  const auto status = host.node.status(host.now);
+  REQUIRE(status.date_lead_ms > 30'000);
+  REQUIRE(status.date_lead_ms < 58'000);
+  CHECK(status.readiness == Readiness::clock_off);
+  CHECK_FALSE(host.has_noticed("clock no longer disagrees"));
+
+  for (int round = 0; round < 12; ++round) host.keep_hearing(0s, with_source);
+  CHECK(host.node.status(host.now).readiness != Readiness::clock_off);
+  CHECK(host.has_noticed("clock no longer disagrees"));
+}
+
+TEST_CASE("the warning about a member with a lead outlasts a break in its timestamps") {
+  Listener host;
+  host.deliver(WallClockChecked{true});
+  auto leading = with_source;
+  leading.lead_ms = hour_ms;
+  for (int round = 0; round < 2; ++round) host.keep_hearing(1h, leading);
+  REQUIRE(host.has_noticed("the clock on n2 was ahead"));
+
+  host.pass(20s);  // It restarts.
+  host.keep_hearing(1h, leading);
+  CHECK_FALSE(host.has_noticed("clock no longer disagrees"));
+  host.keep_hearing(0s, with_source);
+  CHECK(host.has_noticed("clock no longer disagrees"));
+}
+
 TEST_CASE(
     "the first message of a member with a source ends the readiness of a node that is ahead") {
   for (const bool has_source : {true, false}) {
