@@ -307,6 +307,18 @@ std::optional<ClockGap> ClockGuard::gap_to(core::NodeId peer) const {
                   .has_source = (is_ours ? ours.date : theirs->date).has_source()};
 }
 
+bool ClockGuard::upholds_verdict(const Heard& heard) const {
+  const auto ours = clock_.node_time();
+  const auto theirs = heard.time_at(clock_.instant());
+  // After a break in a member's timestamps, it takes seconds until the gap counts again.
+  if (verdict_ == Verdict::member_is_off) return std::abs(theirs.ms - ours.ms) > clock_in_step_ms;
+  if (verdict_ != Verdict::off) return false;
+  // The member accepts our latest writes only when it can follow our time.
+  if (ours.ms - theirs.ms <= clock_close_ms) return false;
+  // A delay makes its time look early, too, but does not change its lead.
+  return ours.lead_ms() - theirs.lead_ms() > clock_close_ms;
+}
+
 void ClockGuard::update_verdict() {
   // The restart ends the lead, so an alarm would announce a wait that does not come.
   if (shared_.replica.storage.is_renewing() || shared_.options.is_satellite) return;
@@ -320,6 +332,8 @@ void ClockGuard::update_verdict() {
     verdict = gap->is_ours ? Verdict::off : Verdict::member_is_off;
     text = gap->text(joining_.name_of(peer)) + "; run starling doctor";
   }
+  const auto upholds = [this](const auto& one) { return upholds_verdict(one.second); };
+  if (verdict == Verdict::in_step && std::ranges::any_of(heard_, upholds)) return;
   if (std::exchange(verdict_, verdict) == verdict) return;
   const auto severity = verdict == Verdict::off             ? core::Severity::alarm
                         : verdict == Verdict::member_is_off ? core::Severity::warning

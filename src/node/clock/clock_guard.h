@@ -44,6 +44,7 @@ class ClockGuard {
   // not heard lately.
   std::optional<std::int64_t> wall_offset_ms(core::NodeId peer) const;
   // At the last poll(), this node was apart from a member, and its own time was the wrong one.
+  // If a lead was the cause, this lasts until the lead has ended.
   bool is_off() const { return verdict_ == Verdict::off; }
   // Also true in the seconds that this verdict takes, unless a member has confirmed the time.
   bool may_be_off() const;
@@ -91,6 +92,8 @@ class ClockGuard {
   void go_back_to(std::int64_t time_ms);
   void ask_for_timestamps();
   void ask_for_timestamp(core::NodeId peer);
+  // Whether the present verdict still holds for this member, although gap_to() finds no gap.
+  bool upholds_verdict(const Heard& heard) const;
   void update_verdict();
   bool must_tell_evidence(core::NodeId peer) const;
   AdminResult follow_by_command(const std::string& member);
