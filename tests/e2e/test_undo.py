@@ -470,6 +470,8 @@ def unnoticed():
         restart(writer)
         cluster.heal()
         cluster.wait_linked().wait_equal()
+        for line in "get tea", f"export {cluster.folder}/past.resp":
+            contains(run(shop, f"{line} --at {since}"), "may show an OLDER value")
         warned = run(shop, f"undo tea --since {since} --until {until} --by {shop.name} --yes")
         equal(shop.redis("GET", "tea"), b"1")
         contains(warned, "restores an OLDER value")

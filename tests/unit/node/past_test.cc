@@ -63,6 +63,11 @@ bool is_warned(FakeHost& host, history::Selection selection) {
   return !is_refused(host, std::move(selection)) && page_of(host, host.tickets).may_be_stale;
 }
 
+// Whether the host warns that it may have missed a write that belongs to this cut.
+bool is_read_warned(FakeHost& host, core::Cut cut) {
+  return page_of(host, ask(host, Kind::state, cut)).may_be_stale;
+}
+
 void list_one(FakeHost& host) {
   REQUIRE(!host.unlisted_past.empty());
   host.list_past_now(host.unlisted_past.front());
@@ -562,6 +567,31 @@ TEST_CASE_FIXTURE(ThreeMembers, "an undo warns about a time in which rumours may
   CHECK(warns(unnoticed));
   CHECK_FALSE(warns(before));
   CHECK_FALSE(warns(after));
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "a read of the past warns about a time of lost rumours") {
+  pass(2min);
+  const auto before = last_cut(c);
+  pass(2min);
+  auto doubtful = last_cut(c);
+  pass(3s);
+  CHECK_FALSE(is_read_warned(c, doubtful));
+  SUBCASE("a link is replaced") { link(a, c); }
+  SUBCASE("the node is cut off") {
+    partition(a, c);
+    partition(b, c);
+    pass(2min);
+    doubtful = last_cut(c);
+    pass(2min);
+    link(a, c);
+    link(b, c);
+  }
+  pass(2min);
+  const auto after = last_cut(c);
+  pass(3s);
+  CHECK(is_read_warned(c, doubtful));
+  CHECK_FALSE(is_read_warned(c, before));
+  CHECK_FALSE(is_read_warned(c, after));
 }
 
 TEST_CASE_FIXTURE(Members, "an undo warns about the time of the node's own restart") {
