@@ -159,7 +159,7 @@ struct PastPage {
   Omittable<std::optional<Verbatim<HistoryReach>>> reach{};  // Null while nothing is available.
   Omittable<Verbatim<PastError>> reason{};  // Without `refused`, the result may be incomplete.
   Omittable<UndoCounts> counts{};
-  Omittable<bool> may_be_stale{};  // The node may have missed a write that the undo should restore.
+  Omittable<bool> may_be_stale{};  // The node may have missed a write of that time.
   STARLING_FIELDS(type, cursor, now_ms, refused, written_until_ms, keys_read, reach, reason, counts,
                   may_be_stale)
 };

@@ -140,7 +140,7 @@ struct PastPage {
   // Null if the node refuses. Replies are copied, and a page is large.
   std::shared_ptr<const history::Page> page{};
   core::Hlc written{};  // The newest stamp that an undo has written for this page; zero: none.
-  // Of an undo: the node may have missed a write that a selected change has replaced.
+  // The node may have missed a write that the read should show, or the undo should restore.
   bool may_be_stale = false;
 };
 

@@ -171,4 +171,13 @@ bool OutageTracker::was_interrupted_for(const history::Selection& selection) con
          std::ranges::any_of(ledger.gaps, is_missing);
 }
 
+// A missed write belongs to the cuts until it was replaced. That happened before this node was back
+// in sync, or a repair would have brought the write.
+bool OutageTracker::was_interrupted_at(core::Cut cut) const {
+  const auto& ledger = recorder_.ledger();
+  const auto has_cut = [cut](const history::Outage& one) { return one.cuts.contains(cut); };
+  return std::ranges::any_of(ledger.interruptions, has_cut) ||
+         std::ranges::any_of(ledger.outages, has_cut);
+}
+
 }

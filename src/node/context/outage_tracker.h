@@ -51,6 +51,8 @@ class OutageTracker {
   // Whether an undo of this selection must be refused; whether it must warn.
   bool was_offline_for(const history::Selection& selection) const;
   bool was_interrupted_for(const history::Selection& selection) const;
+  // Whether a read of this cut must warn.
+  bool was_interrupted_at(core::Cut cut) const;
 
  private:
   bool may_have_missed_writes(core::Cut now) const;

@@ -216,9 +216,12 @@ void Past::on_written(std::uint64_t number, const LocalReply& result) {
 void Past::finish(std::uint64_t number, LocalReply reply) {
   const auto job = std::move(jobs_.extract(number).mapped());
   const auto& query = job.call.query;
-  if (auto* const page = std::get_if<PastPage>(&reply);
-      page != nullptr && query.kind == history::Query::Kind::undo)
-    page->may_be_stale = shared_.outages.was_interrupted_for(query.widened());
+  if (auto* const page = std::get_if<PastPage>(&reply)) {
+    if (query.kind == history::Query::Kind::undo)
+      page->may_be_stale = shared_.outages.was_interrupted_for(query.widened());
+    if (query.kind == history::Query::Kind::state)
+      page->may_be_stale = shared_.outages.was_interrupted_at(query.selection.since);
+  }
   const bool ends_undo =
       job.call.writes && std::holds_alternative<PastPage>(reply) && job.page->cursor.empty();
   Effect effect = Reply{job.call.reply_to.answer, std::move(reply)};

@@ -236,11 +236,20 @@ Outcome<void> Past::read_at(const std::string& at, const KeyScope& scope,
   const auto ms = STARLING_TRY(time_of("--at", at));
   STARLING_TRY(wait_for(ms));
   std::set<std::string> groups;
-  auto done =
-      read("PAST", scope, {"AT", std::to_string(ms)}, [&](const Json& object, unsigned database) {
-        const auto key = api::decode_line<api::PastKey>(object);
-        return key ? take(past_part_of(*key, lead_ms_, groups), database) : Outcome<void>{};
-      });
+  bool may_be_stale = false;
+  const auto take_line = [&](const Json& object, unsigned database) -> Outcome<void> {
+    if (const auto key = api::decode_line<api::PastKey>(object))
+      return take(past_part_of(*key, lead_ms_, groups), database);
+    if (const auto page = api::decode_line<api::PastPage>(object))
+      may_be_stale |= page->may_be_stale.value_or(false);
+    return {};
+  };
+  auto done = read("PAST", scope, {"AT", std::to_string(ms)}, take_line);
+  if (done && may_be_stale) {
+    output_.note(
+        "warning: a member restarted or a link was down around that time, so this node may have "
+        "missed a write, and may show an OLDER value than the member that made it");
+  }
   if (done || !query_error_) return done;
   const auto nearest = query_error_->earlier_ms.value_or(query_error_->later_ms.value_or(0));
   if (nearest != 0)
