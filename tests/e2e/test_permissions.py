@@ -159,6 +159,17 @@ def restores_by_root():
             os.lchown(link, user, user)
             starling("backup", "restore", backup, "--data-dir", link)
             link.unlink()
+    with checks.case("root refuses its own directory if others can write to it or its parent, until its advice is followed"):
+        for number, (permissions, group) in enumerate(((0o777, 0), (0o775, OWNER))):
+            for place in "itself", "parent", "missing":
+                shared = directory(f"{place}{number}", permissions, 0, group)
+                data = shared if place == "itself" else shared / "data"
+                if place == "parent":
+                    data.mkdir(0o700)
+                words = "backup", "restore", backup, "--data-dir", data
+                contains(starling(*words, code=2).stderr, "other accounts can write")
+                subprocess.run(["chmod", *refusal(data).split(": chmod ")[1].split()], check=True)
+                starling(*words)
     with checks.case("root compares a backup of another user"):
         subprocess.run(["chown", "-R", str(OWNER), backup], check=True)
         starling("--addr", node.socket_path, "diff", backup)
@@ -190,8 +201,15 @@ def starts_by_root():
                 equal(starling("--addr", sockets / "s", "get", "card").stdout.strip(), "1234")
 
 
+def cluster_in(place):
+    """The harness would create directories that all users can write to, and root refuses those."""
+    for part in "c", "c/edge-a", "c/edge-a/data":
+        pathlib.Path(place, part).mkdir(0o755)
+    return Cluster(pathlib.Path(place, "c"), 1)
+
+
 os.umask(0)
-with tempfile.TemporaryDirectory(prefix="starling-") as name, Cluster(pathlib.Path(name, "c"), 1) as cluster:
+with tempfile.TemporaryDirectory(prefix="starling-") as name, cluster_in(name) as cluster:
     folder, node = pathlib.Path(name), cluster.nodes[0]
     backup = folder / "backup"
     checks.nodes = cluster.nodes
