@@ -109,6 +109,26 @@ core::Result<void> switch_to_owner(const struct stat& directory, const std::stri
   return {};
 }
 
+// In a sticky directory, such as /tmp, other accounts cannot replace root's entries.
+core::Result<void> check_closed_to_writers(const struct stat& directory, const fs::path& path) {
+  if ((directory.st_mode & S_ISVTX) != 0) return {};
+  const bool is_open_to_group = (directory.st_mode & S_IWGRP) != 0 && directory.st_gid != 0;
+  if (!is_open_to_group && (directory.st_mode & S_IWOTH) == 0) return {};
+  return core::fail(core::Errc::bad_setting,
+                    fmt::format("root keeps no data under {}, because other accounts can write to "
+                                "that directory; run: chmod go-w {}",
+                                path.string(), path.string()));
+}
+
+// The name of what follow_path() finds. It may be outdated, so use it only in messages.
+fs::path nearest_existing(const std::string& path) {
+  std::error_code ignored;
+  auto nearest = fs::weakly_canonical(fs::absolute(path, ignored), ignored);
+  while (nearest.has_relative_path() && !fs::exists(nearest, ignored))
+    nearest = nearest.parent_path();
+  return nearest;
+}
+
 // A data directory may be a mount point, and Starling creates no hidden files.
 bool is_unrelated_file(const fs::path& path) {
   return path.filename() == "lost+found" || path.filename().native().starts_with('.');
@@ -153,17 +173,21 @@ core::Result<void> become_owner_of(const std::string& path) {
 core::Result<void> become_owner_of_data(const std::string& data_dir) {
   if (!is_root()) return {};
   const auto end = STARLING_TRY(follow_path(data_dir));
-  const bool exists_for_root = end.error == 0 && end.status.st_uid == 0;
+  if (end.status.st_uid != 0) return switch_to_owner(end.status, data_dir);
+
+  // The process stays root, so nobody else may change the directory or replace it.
+  const auto nearest = nearest_existing(data_dir);
+  STARLING_TRY(check_closed_to_writers(end.status, nearest));
   struct stat parent{};
-  if (exists_for_root && ::fstatat(end.directory.number(), "..", &parent, 0) == 0 &&
-      parent.st_uid != 0) {
+  if (end.error != 0 || ::fstatat(end.directory.number(), "..", &parent, 0) != 0) return {};
+  if (parent.st_uid != 0) {
     const auto user = user_name(parent.st_uid);
     return core::fail(core::Errc::bad_setting,
                       fmt::format("{} belongs to root, but user {} can replace it. Move it, or "
                                   "give it to that user: chown -R {} {}",
                                   data_dir, user, user, data_dir));
   }
-  return switch_to_owner(end.status, data_dir);
+  return check_closed_to_writers(parent, nearest.parent_path());
 }
 
 core::Result<void> check_owner_of_files(const std::string& data_dir) {

@@ -21,7 +21,7 @@ core::Result<net::Descriptor> open_directory(const std::string& path);
 // Root takes the user and the groups of the owner of `path`, and cannot change back. If `path` is
 // missing, its nearest ancestor counts. Links are refused as above. Does nothing for other users.
 core::Result<void> become_owner_of(const std::string& path);
-// The same, but also refuses a directory of root that the owner of its parent could replace.
+// The same, but also refuses a directory of root that another account could write to or replace.
 core::Result<void> become_owner_of_data(const std::string& data_dir);
 
 // Refuses files that belong to another account than this process's.
