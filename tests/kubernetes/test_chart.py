@@ -64,6 +64,7 @@ def secret_values(space):
             ({"settings": {"peers": {"token": "MARKER"}}}, "token.existingSecret"),
             ({"settings": {"token": "MARKER"}}, "token.existingSecret"),
             ({"settings": {"peers.token": ["MARKER"]}}, "token.existingSecret"),
+            ({"settings": {"peers": {"tokn": "0123456789abcdef" * 4}}}, "token.existingSecret"),
             ({"settings": {"peers": {"proxi": url}}}, "peers.proxySecret"),
             ({"settings": {"peers": {"seeds": [invitation]}}}, "token.existingSecret"),
             ({"peers": {"proxySecret": url}}, "peers.proxySecret"),

@@ -61,6 +61,21 @@ TEST_CASE("the proxy comes from the setting, or else from https_proxy") {
   CHECK(error_of(named, {"--peers-use-proxy", "always"}).contains("needs a proxy"));
 }
 
+TEST_CASE("--print-config hides what is evidently a secret, whichever setting holds it") {
+  const auto printed_with = [](const std::string& host_id) {
+    return load_with(named, {"--print-config", "--host-id", host_id}).value().to_print.value();
+  };
+  const auto invitation = identity::to_line(identity::Invitation{
+      .cluster = {1}, .key = std::string(32, 'k'), .pass = std::string(32, 'p'),
+      .addresses = {"office:7381"}});
+  const std::string half = "0123456789abcdef0123456789abcdef";
+  const std::vector<std::string> secrets{half + half, half + half + "\n", invitation,
+                                         "sat1" + half + "@office:7381", "http://a:sesame@b:1"};
+  for (const auto& secret : secrets) CHECK(printed_with(secret).contains("host_id = \"***\""));
+  const std::string uuid = "4c4c4544-0042-3510-8052-b4c04f564433";
+  CHECK(printed_with(uuid).contains(uuid));
+}
+
 TEST_CASE("the password of a proxy is in no error, warning or printed configuration") {
   const auto printed = load_with(named, {"--print-config", "--peers-proxy", "a:sesame@b:1"});
   CHECK(printed.value().to_print.value().contains("proxy = \"***\""));
