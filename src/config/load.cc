@@ -14,7 +14,9 @@
 #include "config/text_file.h"
 #include "config/validation.h"
 #include "config/values.h"
+#include "identity/invitation.h"
 #include "identity/join_token.h"
+#include "identity/satellite_invitation.h"
 
 namespace starling::config {
 namespace {
@@ -155,6 +157,24 @@ std::string without_misplaced_secrets(std::string_view error) {
   return with_words_replaced(without_logins, " \"'`\\[]=:;,@", without_token);
 }
 
+// Stricter than the rules for errors, because valid names and ids must stay readable.
+std::string without_evident_secret(const std::string& word) {
+  constexpr std::size_t created_token_digits = 64;  // Of `starling cluster token create`.
+  const bool is_token = word.size() == created_token_digits &&
+                        word.find_first_not_of("0123456789abcdef") == word.npos;
+  const bool is_invitation =
+      identity::parse_invitation(word).has_value() || identity::SatelliteInvitation::is_one(word);
+  const bool is_url_with_login = word.contains("://") && word.contains('@');
+  return is_token || is_invitation || is_url_with_login ? "***" : word;
+}
+
+// The value for --print-config. A setting that accepts any text may hold a misplaced secret.
+std::string printed_value(const Assignment& assignment) {
+  const auto value = redacted(assignment);
+  const bool has_secret = with_words_replaced(value, " \"\\", without_evident_secret) != value;
+  return has_secret ? "\"***\"" : value;
+}
+
 core::Result<Settings> parse_all(const std::vector<Assignment>& effective) {
   Settings settings;
   for (std::size_t i = 0; i < effective.size(); ++i) {
@@ -188,7 +208,7 @@ std::string printed(std::span<const Assignment> assignments) {
   for (const auto& assignment : assignments) {
     if (assignment.section != section) text += "\n[" + assignment.section + "]\n";
     section = assignment.section;
-    auto line = assignment.key + " = " + redacted(assignment);
+    auto line = assignment.key + " = " + printed_value(assignment);
     line.resize(std::max(line.size() + 2, comment_column), ' ');
     text += line + "# " + assignment.location + "\n";
   }

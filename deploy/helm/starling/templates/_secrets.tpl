@@ -25,6 +25,9 @@ peers.token: put it into a Secret under the key token, and set token.existingSec
 {{- if regexMatch `(s1[-\w]{102}|sat1[-\w]{32,})@` (toJson .Values) }}
 {{- fail (printf "an invitation in the values is refused, because %s: %s" $why (get $advice "peers.join")) }}
 {{- end }}
+{{- if regexMatch `"[0-9a-f]{64}["\\ ]` $settings }}
+{{- fail (printf "a token in the settings is refused, because %s: %s" $why (get $advice "peers.token")) }}
+{{- end }}
 {{- if regexMatch `://[^"]*@` (print $settings (toJson .Values.peers)) }}
 {{- fail (printf "a URL with a login in settings or peers is refused, because %s: %s" $why (get $advice "peers.proxy")) }}
 {{- end }}
