@@ -261,14 +261,14 @@ SatelliteDocument to_document(const HostDocument& host) {
 std::optional<HostDocument> decode_host(std::string_view id, const SatelliteDocument& document) {
   PartReader in{document.value};
   HostDocument host{.key = std::string{id},
-                          .name = in.bytes(),
-                          .generation = in.number(),
-                          .admitted_ms = in.number(),
-                          .invitation = in.number(),
-                          .scope = in.bytes(),
-                          .secret = in.bytes(),
-                          .expiry_ms = document.expiry_ms,
-                          .invitations = unpacked(in.view())};
+                    .name = in.bytes(),
+                    .generation = in.number(),
+                    .admitted_ms = in.number(),
+                    .invitation = in.number(),
+                    .scope = in.bytes(),
+                    .secret = in.bytes(),
+                    .expiry_ms = document.expiry_ms,
+                    .invitations = unpacked(in.view())};
   if (host.invitations.empty()) host.invitations.push_back(core::to_hex(host.invitation));
   if (host.secret.size() != satellite::secret_bytes) return std::nullopt;
   if (!satellite::is_name(host.name) || !satellite::is_name(host.scope)) return std::nullopt;

@@ -65,9 +65,10 @@ TEST_CASE("--print-config hides what is evidently a secret, whichever setting ho
   const auto printed_with = [](const std::string& host_id) {
     return load_with(named, {"--print-config", "--host-id", host_id}).value().to_print.value();
   };
-  const auto invitation = identity::to_line(identity::Invitation{
-      .cluster = {1}, .key = std::string(32, 'k'), .pass = std::string(32, 'p'),
-      .addresses = {"office:7381"}});
+  const auto invitation = identity::to_line(identity::Invitation{.cluster = {1},
+                                                                 .key = std::string(32, 'k'),
+                                                                 .pass = std::string(32, 'p'),
+                                                                 .addresses = {"office:7381"}});
   const std::string half = "0123456789abcdef0123456789abcdef";
   const std::vector<std::string> secrets{half + half, half + half + "\n", invitation,
                                          "sat1" + half + "@office:7381", "http://a:sesame@b:1"};

@@ -158,7 +158,9 @@ TEST_CASE_FIXTURE(Members, "leave: warns if unreachable members may have forgott
 }
 
 TEST_CASE_FIXTURE(Members, "leave: fails immediately on a host that must rejoin first") {
-  const auto refuse = [this] { a.deliver(PeerRefused{"host-2:1", {2}, LinkRefusal::absent, true}); };
+  const auto refuse = [this] {
+    a.deliver(PeerRefused{"host-2:1", {2}, LinkRefusal::absent, true});
+  };
   send_away(a);
   leave(a);
   refuse();
