@@ -62,6 +62,13 @@ TEST_CASE_FIXTURE(Fixture,
   CHECK(status().root == restored);
 }
 
+// An early purge publishes it, so that no other host brings back a value that was deleted here.
+TEST_CASE_FIXTURE(Fixture, "the newest own write is known after a crash, without a recount") {
+  const auto last = host->store.records.at(core::encode_key("k1999")).head.stamp;
+  const starling::testing::BareReplica restarted{host->store, host->store.tree()};
+  CHECK(restarted.replica.storage.origins.newest(last.origin) == last.hlc);
+}
+
 TEST_CASE_FIXTURE(Fixture, "a leaf that lacks an unreadable record is not saved") {
   host->store.corrupt.insert(core::encode_key("k7"));
   CHECK(std::get<Refused>(host->get("k7").value()).why == Refusal::corrupt);
