@@ -237,6 +237,41 @@ TEST_CASE_FIXTURE(Shop, "KI-351: after an interrupted transfer, a replacement le
   CHECK((hgetall(office) == Fields{{"b", large}}));
 }
 
+TEST_CASE("a value stays deleted although the members have received only its delete") {
+  constexpr std::size_t neighbour = 3, writer = 4, deleted = 1;
+  Fleet fleet{{.hosts = 5, .forget_after = 60s}};
+  fleet.found(5);
+  fleet.run_for(20s);
+  // The members have space for deletes, but not for values.
+  for (const std::size_t host : {0U, 1U, 2U})
+    fleet.host(host).set_disk_size(fleet.host(host).bytes_used() + 40'000);
+  fleet.run_for(5s);
+  fleet.write(writer, deleted);
+  fleet.write(writer, deleted + 1);  // It keeps the members from ever covering the writer.
+  fleet.run_for(5s);
+  fleet.kill(neighbour);
+  fleet.erase(writer, deleted);
+  fleet.run_for(5s);
+  const auto deleted_ms = fleet.host(writer).node_time().ms();
+  fleet.kill(writer);
+  for (const std::size_t host : {0U, 1U, 2U}) fleet.host(host).set_disk_size({});
+  fleet.run_for(90s);
+  fleet.write(office, 0);
+  fleet.run_for(5s);
+  fleet.erase(office, 0);
+  const auto has_passed = [&] { return fleet.host(office).status()->horizon.ms() > deleted_ms; };
+  REQUIRE(fleet.run_until(has_passed, 10min));
+
+  const auto former = fleet.host(neighbour).id();
+  fleet.start(neighbour);
+  fleet.run_for(3min);
+  REQUIRE(fleet.host(neighbour).id() != former);
+  // The other value may be merged, or wait on the rescue list.
+  const auto rescued = fleet.host(neighbour).status()->rescued_records;
+  CHECK(rescued >= 1);
+  CHECK(fleet.host(office).status()->live_records[0] + rescued == 2);
+}
+
 TEST_CASE_FIXTURE(Shop, "a prefer rule follows a host through its returns") {
   const core::ConflictRule rule{core::ConflictRule::Kind::prefer, {fleet.host(shop).id()}};
   const auto rules = std::make_shared<const core::ConflictRules>(

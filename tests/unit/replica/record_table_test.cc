@@ -74,6 +74,15 @@ TEST_CASE_FIXTURE(Fixture, "a write that a peer's record has replaced counts as 
   CHECK(table.stored_writes().newest({7}) == core::Hlc::from_ms(10));
 }
 
+// Its context does not name the writer's own value, which a third host may still hold.
+TEST_CASE_FIXTURE(Fixture, "a delete counts as a stored write before it is purged") {
+  core::Record tombstone;
+  tombstone.head.stamp = {core::Hlc::from_ms(20), {8}};
+  tombstone.head.tombstone = true;
+  merge_in(tombstone);
+  CHECK(table.stored_writes().newest({8}) == core::Hlc::from_ms(20));
+}
+
 TEST_CASE_FIXTURE(Fixture, "merging keeps the larger record and returns the outcome") {
   CHECK(merge_in(stamped(10, "a")) == MergeOutcome::taken);
   CHECK(merge_in(stamped(10, "a")) == MergeOutcome::known);
