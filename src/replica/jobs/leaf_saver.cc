@@ -27,7 +27,7 @@ constexpr std::size_t leaves_per_turn_at_stop = 16 * 1024;
 // A row of numbers: format and digest version, a hash that identifies the cluster secret, the
 // horizon of the tree, its largest timestamp, then the newest stamp of each origin
 // (origins_seen.h).
-core::Bytes encode(const Storage& storage) {
+core::Bytes encode(Storage& storage) {
   core::Bytes bytes;
   const auto put = [&](std::uint64_t number) { bytes += core::little_endian(number); };
   put(format_version << 32 | merkle::digest_version);
@@ -37,6 +37,12 @@ core::Bytes encode(const Storage& storage) {
   for (const auto& [origin, hlc] : storage.origins.all()) {
     put(origin.value);
     put(hlc.value);
+  }
+  // Own writes are noted only by a recount, which the saved leaves are spared.
+  const auto own = storage.records.stored_writes().newest(storage.options.id);
+  if (own != core::Hlc{}) {
+    put(storage.options.id.value);
+    put(own.value);
   }
   return bytes;
 }
