@@ -242,12 +242,13 @@ TEST_CASE("a value stays deleted although the members have received only its del
   Fleet fleet{{.hosts = 5, .forget_after = 60s}};
   fleet.found(5);
   fleet.run_for(20s);
-  // The members have space for deletes, but not for values.
+  // The members have space for deletes, but not for these values.
   for (const std::size_t host : {0U, 1U, 2U})
-    fleet.host(host).set_disk_size(fleet.host(host).bytes_used() + 40'000);
+    fleet.host(host).set_disk_size(fleet.host(host).bytes_used() + 150'000);
   fleet.run_for(5s);
-  fleet.write(writer, deleted);
-  fleet.write(writer, deleted + 1);  // It keeps the members from ever covering the writer.
+  fleet.write_large(writer, deleted, 200'000);
+  fleet.write_large(writer, deleted + 1,
+                    200'000);  // It keeps the members from ever covering the writer.
   fleet.run_for(5s);
   fleet.kill(neighbour);
   fleet.erase(writer, deleted);
@@ -266,10 +267,9 @@ TEST_CASE("a value stays deleted although the members have received only its del
   fleet.start(neighbour);
   fleet.run_for(3min);
   REQUIRE(fleet.host(neighbour).id() != former);
-  // The other value may be merged, or wait on the rescue list.
-  const auto rescued = fleet.host(neighbour).status()->rescued_records;
-  CHECK(rescued >= 1);
-  CHECK(fleet.host(office).status()->live_records[0] + rescued == 2);
+  // The members cannot tell the other value from the deleted one, so both are on the rescue list.
+  CHECK(fleet.host(office).status()->live_records[0] == 0);
+  CHECK(fleet.host(neighbour).status()->rescued_records == 2);
 }
 
 TEST_CASE_FIXTURE(Shop, "a prefer rule follows a host through its returns") {

@@ -64,9 +64,9 @@ void StoredWrites::on_stopping() {
 
 void StoredWrites::on_change(const ports::Change& change) {
   if (change.is_derived() || change.kind == ports::Change::Kind::loser) return;
-  // Merging a tombstone twice does no harm. And a full disk accepts deletes while it refuses
-  // earlier values, which would then seem to have arrived.
-  if (change.is_write() && !change.after.tombstone) raise(change.after.stamp);
+  // A tombstone counts too. It may have ended an earlier value of its writer that never arrived
+  // here, but that another removed host holds.
+  if (change.is_write()) raise(change.after.stamp);
   if (!change.before) return;
   const auto& gone = change.before->stamp;
   // A later record of the same origin stands in for it at the next startup.
