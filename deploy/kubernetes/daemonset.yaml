@@ -1,4 +1,4 @@
-# Generated from the Helm chart by tools/manual/manifests.py (32535176a0c4c14d). README.md says how to use it.
+# Generated from the Helm chart by tools/manual/manifests.py (95392885d72741d2). README.md says how to use it.
 ---
 # Source: starling/templates/config.yaml
 # Manually listed founders. They are kept out of the pod template so that removing them does not restart any pods.

@@ -1,4 +1,4 @@
-# Generated from the Helm chart by tools/manual/manifests.py (10e3a5200ff41ee2). README.md says how to use it.
+# Generated from the Helm chart by tools/manual/manifests.py (980c845fe17e44ef). README.md says how to use it.
 ---
 # Source: starling/templates/workload.yaml
 apiVersion: policy/v1
