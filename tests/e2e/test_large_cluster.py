@@ -154,8 +154,13 @@ def use_it(hosts):
     told = here.cli("why", "missed")
     assert told.returncode == 1 and re.search(name + r"\s.*missing, frozen", told.stdout), told.stdout
     assert f"and {len(hosts) - 4} more" in told.stdout, told.stdout
-    surveyed = here.cli("cluster", "survey")
-    assert surveyed.returncode == 0 and f"{len(hosts)} of {len(hosts)} members" in surveyed.stdout, surveyed.stdout
+
+    def survey_all():  # A survey waits three seconds, which some member can miss on a busy machine.
+        done = here.cli("cluster", "survey")
+        return f"{len(hosts)} of {len(hosts)} members" in done.stdout and done
+
+    surveyed = wait_until(survey_all, 30, "a survey that all members answer", interval=1)
+    assert surveyed.returncode == 0, surveyed.stdout
     assert re.search(r"^keys .*  " + name, surveyed.stdout, re.MULTILINE), surveyed.stdout
     print(told.stdout + surveyed.stdout)
     compared = here.cli("diff", name, "--prefix", "missed")
