@@ -20,6 +20,7 @@ from resp import Connection, ReplyError
 from support import TOP, HarnessError, wait_until
 
 CHART = TOP / "deploy/helm/starling"
+PREVIOUS_RELEASE = TOP / "build/dist-previous"  # See provide_previous_release in tools/lib/release.sh.
 LOCAL_CLUSTER = TOP / "tests/kubernetes/local-cluster"
 CONTAINER = "starling"
 DATA_DIR = "/var/lib/starling/data"
@@ -66,6 +67,11 @@ def merged(base, changes):
     return base | {key: merged(base.get(key), value) for key, value in changes.items()}
 
 
+def values_of_image(image):
+    repository, _, tag = image.rpartition(":")
+    return {"image": {"repository": repository, "tag": tag}}
+
+
 def is_ready(pod):
     """`pod`: as the API server describes it. A pod that is being deleted is not ready."""
     conditions = {one["type"]: one["status"] for one in pod["status"].get("conditions", [])}
@@ -86,8 +92,7 @@ class Namespace:
         self.folder = options.folder / self.name
         self.env = os.environ | {"KUBECONFIG": str(self.folder / "kubeconfig")}
         self.env = {name: value for name, value in self.env.items() if not name.startswith(("HELM_KUBE", "HELM_NAMESPACE"))}
-        repository, _, tag = options.image.rpartition(":")
-        self.image_values = {"image": {"repository": repository, "tag": tag}}
+        self.image_values = values_of_image(options.image)
         self.on_own_hosts = {"nodeSelector": {OWNER_LABEL: self.name}, "tolerations": [{"key": OWNER_LABEL, "value": self.name}]}
         self.cleanup = contextlib.ExitStack()
         self._pods, self._hosts = {}, []
@@ -185,9 +190,9 @@ class Namespace:
     def release(self, name):
         return Release(self, name)
 
-    def install(self, name, values=None, *helm_options, wait=True):
+    def install(self, name, values=None, *helm_options, wait=True, chart=CHART):
         release = self.release(name)
-        release.deploy("install", values, helm_options, wait)
+        release.deploy("install", values, helm_options, wait, chart)
         return release
 
     def need_local(self, why):
@@ -232,10 +237,10 @@ class Release:
         self.selector = f"app.kubernetes.io/instance={name}"
         self._workload = None
 
-    def deploy(self, verb, values, helm_options, wait):
+    def deploy(self, verb, values, helm_options, wait, chart=CHART):
         values = merged(self.values, values or {})
         waiting = ["--wait", f"--timeout={ROLLOUT_SECONDS}s"] if wait else []
-        self.space.helm(verb, self.name, CHART, "--values", "-", *waiting, *helm_options, input=json.dumps(values))
+        self.space.helm(verb, self.name, chart, "--values", "-", *waiting, *helm_options, input=json.dumps(values))
         self.values = values
 
     def upgrade(self, values=None, *helm_options, wait=True):

@@ -24,7 +24,7 @@ sys.dont_write_bytecode = True
 sys.path[1:1] = [str(HERE.parents[1] / folder) for folder in ("tools/harness", "tests/e2e", "tests/chaos")]
 
 from cluster import TOP  # noqa: E402
-from kube import LOCAL_CLUSTER, SCENARIOS, Namespace, Skipped, run  # noqa: E402
+from kube import LOCAL_CLUSTER, PREVIOUS_RELEASE, SCENARIOS, Namespace, Skipped, run  # noqa: E402
 from support import HOST_PROXY, HarnessError  # noqa: E402
 
 EXIT_SKIPPED = 77
@@ -37,6 +37,7 @@ def read_options():
     parser.add_argument("--list", action="store_true", help="print the scenarios")
     parser.add_argument("--context", metavar="NAME", help="use this context of your kubeconfig; needs --image")
     parser.add_argument("--image", metavar="NAME:TAG", help="test this image instead of building one")
+    parser.add_argument("--previous", action="store_true", help="also upgrade from the previous release, which may have to be built")
     parser.add_argument("--small", action="store_true", help="use less data and fewer repetitions")
     parser.add_argument("--seed", type=int, default=random.randrange(10**6), help="for scenarios with random faults")
     parser.add_argument("--minutes", type=float, metavar="N", help="shuffle the scenarios, and begin none after this time")
@@ -77,7 +78,7 @@ def run_scenario(name, options):
 def run_side_by_side(names, options, has_time):
     """Each scenario gets its own process. Those of one file run in turn, so they may use the same ports and addresses."""
     command = [sys.executable, __file__, "--inside", f"--image={options.image}", f"--seed={options.seed}"]
-    command += [f"--{flag}" for flag in ("small", "keep") if getattr(options, flag)]
+    command += [f"--{flag}" for flag in ("previous", "small", "keep") if getattr(options, flag)]
     command += [f"--context={options.context}"] if options.context else []
     is_over = threading.Event()
 
@@ -131,6 +132,15 @@ def load_images(image):
     run(LOCAL_CLUSTER, "load", "starling/client:1", "docker.io/library/redis:8")
 
 
+def load_previous_image():
+    archives = list(PREVIOUS_RELEASE.glob("starling_*_amd64.image.tar.gz"))
+    if len(archives) != 1:
+        raise HarnessError(f"{PREVIOUS_RELEASE} must have exactly one image; run: tools/dev test kubernetes --previous")
+    image = run("docker", "load", "--quiet", "--input", archives[0]).stdout.split()[-1]
+    print(f"loading {image} into the local cluster")
+    run(LOCAL_CLUSTER, "load", image)
+
+
 def run_on_local_cluster(options):
     if (check := run(LOCAL_CLUSTER, "check", check=False)).returncode:
         print(f"skipped: {check.stdout.strip()}; name another cluster with --context")
@@ -139,6 +149,9 @@ def run_on_local_cluster(options):
         if code := call(TOP / "tools/dev", "step", "runtime_image"):
             return code
         options.image = DEV_IMAGE
+    if options.build and options.previous:
+        if code := call(TOP / "tools/dev", "step", "previous_release"):
+            return code
     was_up = run(LOCAL_CLUSTER, "enter", "true", check=False).returncode == 0
     try:
         if not was_up:
@@ -147,6 +160,8 @@ def run_on_local_cluster(options):
                 return code
         if options.image or not was_up:
             load_images(options.image or DEV_IMAGE)
+        if options.previous:
+            load_previous_image()
         return call(LOCAL_CLUSTER, "enter", sys.executable, __file__, "--inside", *sys.argv[1:])
     finally:
         if not (was_up or options.keep):

@@ -70,6 +70,8 @@ step_runtime_image() {
   need_runtime_image
 }
 
+step_previous_release() { provide_previous_release; }
+
 # A Debian with redis-cli, which stands in for the application of the examples.
 step_client_image() {
   ! has_image starling/client:1 || return 0

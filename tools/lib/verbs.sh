@@ -28,7 +28,7 @@ Usage: tools/dev [--preset asan|tsan] COMMAND [ARGUMENTS]
   test valkey [UNIT...]     run Valkey's tests, such as pubsub, against a node
   test kubernetes [SCENARIO...]
                             test the Helm chart on a local cluster, or on yours with --context NAME
-                            --image NAME:TAG (--list, --small, --keep)
+                            --image NAME:TAG (--list, --small, --keep); --previous adds an upgrade from the previous release
   test release [PART...]    test the release files on clean hosts: install, image, arm64, fleet
   build [TARGET...]         build all programs, or some targets
   shell [-- COMMAND...]     build, then run a shell or a command with starlingd and starling on PATH
