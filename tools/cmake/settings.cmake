@@ -114,6 +114,7 @@ endforeach()
 # Every folder may format its messages with fmt. Debian has no archive of it, so a release compiles it in.
 if(STARLING_FOR_RELEASE)
   add_compile_definitions(FMT_HEADER_ONLY)
+  add_compile_options(-Wno-array-bounds)  # g++ 14 warns falsely where it inlines fmt's format_decimal.
 else()
   pkg_check_modules(fmt REQUIRED IMPORTED_TARGET fmt)
   link_libraries(PkgConfig::fmt)
