@@ -3,6 +3,7 @@
 install: the package on Debian 12 and 13 with systemd, the first day; the archive.   image: the two nodes of start.md.
 arm64: package and archive under qemu-user.   fleet: nine hosts with Ansible, an upgrade to starlingd_next under load; cloud-init.
 satellites: an office and its satellites with Ansible, and their upgrade.   compose: deploy/compose/satellite.yaml.
+previous: the previous release, installed by its own role, is upgraded under load while a host is off; a shop becomes a satellite.
 """
 import contextlib
 import json
@@ -23,21 +24,21 @@ from procedures import code_of  # noqa: E402
 DIST = TOP / "build/dist"
 VERSION = next(DIST.glob("*_amd64.deb")).name.split("_")[1]
 NEXT = f"{VERSION}-next"
-EXAMPLE_VERSIONS = {"0.4.0": VERSION, "VERSION": NEXT}  # As upgrade.md writes them.
+PREVIOUS = "0.4.0"  # The commands in upgrade.md name it, too.
 NAME = f"starling-release-{os.getpid()}"
 SYSTEMD = "systemd systemd-sysv dbus"
 # systemd needs control groups that it can write to: those below the container's own.
 BOOT = "umount -R /sys/fs/cgroup; mount -t cgroup2 none /sys/fs/cgroup; exec /sbin/init"
-# Writes numbered keys, and notes those that were acknowledged.
+# Writes numbered keys with the prefix in its argument, and notes those that were acknowledged.
 WRITER = """
-import socket, time
+import socket, sys, time
 number = 0
 while True:
     try:
         with socket.create_connection(("127.0.0.1", 7379)) as node:
             while True:
                 number += 1
-                key = f"{socket.gethostname()}:{number}"
+                key = f"{sys.argv[1]}{number}"
                 node.sendall(f"*3\\r\\n$3\\r\\nSET\\r\\n${len(key)}\\r\\n{key}\\r\\n$1\\r\\nv\\r\\n".encode())
                 if node.recv(999) == b"+OK\\r\\n":
                     print(key, flush=True)
@@ -96,6 +97,28 @@ class Host:
 
     def status(self):
         return json.loads(self("starling status --json"))
+
+    def keys(self):
+        return set(self("starling kv scan -q").split())
+
+    def start_writer(self, prefix):
+        self(f"cat > /root/writer.py; systemd-run -u writer -p StandardOutput=file:/root/written python3 /root/writer.py {prefix}", stdin=WRITER)
+
+    def stop_writer(self):
+        """Returns the keys that were acknowledged."""
+        return set(self("systemctl stop writer; cat /root/written").split())
+
+    def switch_off(self):
+        self("systemctl kill ssh; systemctl stop starlingd ssh")  # Ansible keeps its connections open.
+
+
+def let_write(hosts):
+    """Waits until each host has acknowledged more writes."""
+    def count(host):
+        return int(host("wc -l < /root/written"))
+
+    for host, before in [(host, count(host)) for host in hosts]:
+        wait_until(lambda: count(host) >= before + 20, 60, f"writes on {host.name}", 0.3)
 
 
 @contextlib.contextmanager
@@ -187,15 +210,16 @@ def arm64():
         Host("old", "starling/base:bookworm", has_systemd=False)("dpkg-deb -x starling_*_arm64.deb /tmp")
 
 
-def go_back(host, member):
+def go_back(host, member, newer, older, folder="."):
+    """`folder` has the older package."""
     host("systemctl kill --signal STOP writer")
-    host.type_in(code_of("upgrade.md", "Go back", placeholders=EXAMPLE_VERSIONS))
-    steps = code_of("backup.md", "Restore a host", placeholders={"monday": f"before-{NEXT}", "edge-b": host.name})
+    host.type_in(f"cd {folder}\n" + code_of("upgrade.md", "Go back", placeholders={PREVIOUS: older}))
+    steps = code_of("backup.md", "Restore a host", placeholders={"monday": f"before-{newer}", "edge-b": host.name})
     restoring, inviting, joining = steps.split("\n\n")
     host.type_in(restoring)
     host.type_in(joining.replace("INVITATION", re.search(r"^s1\S+", member.type_in(inviting), re.M)[0]))
     host("systemctl kill --signal CONT writer")
-    equal(host.status()["version"], VERSION)
+    equal(host.status()["version"], older)
 
 
 class Operator(Host):
@@ -213,12 +237,12 @@ class Operator(Host):
     def set_groups(self, groups):
         self("cat > /root/hosts", stdin=f"{groups}\n[all:vars]\nansible_user=root\nansible_python_interpreter=/usr/bin/python3\n")
 
-    def play(self, book, variables, flags="", **options):
+    def play(self, book, variables, flags="", project="/project", **options):
         return self("ANSIBLE_HOST_KEY_CHECKING=0 ANSIBLE_PIPELINING=1 ansible-playbook -i /root/hosts "
-                    f"/project/deploy/ansible/{book}.yml -e '{variables}' {flags}", **options)
+                    f"{project}/deploy/ansible/{book}.yml -e '{variables}' {flags}", **options)
 
-    def upgrade(self, **options):
-        return self.play("upgrade", f"starling_version={NEXT} starling_release_folder=/project/build/package-next starling_equal_within=40s", **options)
+    def upgrade(self, version=NEXT, folder="package-next", **options):
+        return self.play("upgrade", f"starling_version={version} starling_release_folder=/project/build/{folder} starling_equal_within=40s", **options)
 
 
 def fleet():
@@ -234,9 +258,9 @@ def fleet():
         contains(hosts[8]("starling check --all --within 60s"), "9 of 9")
         equal(re.findall(r"changed=(\d+)", play("install", released)), ["0"] * 9)
     for host in hosts:
-        host("cat > /root/writer.py; systemd-run -u writer -p StandardOutput=file:/root/written python3 /root/writer.py", stdin=WRITER)
+        host.start_writer(f"{host.name}:")
     with checks.case("one host is upgraded as the manual says"):
-        hosts[1].type_in("cd ../package-next\n" + code_of("upgrade.md", "Upgrade", placeholders=EXAMPLE_VERSIONS))
+        hosts[1].type_in("cd ../package-next\n" + code_of("upgrade.md", "Upgrade", placeholders={"VERSION": NEXT}))
     with checks.case("an upgrade under load stops at the fourth host, which replicates no more after its restart"):
         hosts[3]("mkdir /run/systemd/system/starlingd.service.d; cat > /run/systemd/system/starlingd.service.d/fault.conf",
                  stdin="[Service]\nExecStartPost=starling node freeze\n")
@@ -244,9 +268,9 @@ def fleet():
         equal(versions(), [NEXT] * 4 + [VERSION] * 5)
         hosts[3]("starling node thaw")
     with checks.case("one host goes back as the manual says"):
-        go_back(hosts[1], hosts[0])
+        go_back(hosts[1], hosts[0], NEXT, VERSION)
     with checks.case("then the upgrade goes on without a host that is off and one whose service is stopped, and names both"):
-        hosts[5]("systemctl kill ssh; systemctl stop starlingd ssh")  # Ansible keeps its connections open.
+        hosts[5].switch_off()
         hosts[6]("systemctl stop starlingd")
         contains(upgrade(), "edge-6 was skipped: unreachable", "edge-7 was skipped: starlingd is stopped")
         for host in hosts[5:7]:
@@ -255,12 +279,12 @@ def fleet():
     with checks.case("the next run upgrades them, and every host has every acknowledged write"):
         upgrade()
         equal(versions(), [NEXT] * 9)
-        written = {key for host in hosts for key in host("systemctl stop writer; cat /root/written").split()}
+        written = {key for host in hosts for key in host.stop_writer()}
         hosts[0]("starling check --all --within 60s")
         print(f"      {len(written):,} writes")
         assert len(written) > 1000
         for host in hosts:
-            equal(written - set(host("starling kv scan -q").split()), set(), f"missing on {host.name}")
+            equal(written - host.keys(), set(), f"missing on {host.name}")
     with checks.case("a tenth host joins by cloud-init"):
         hosts[0]("systemd-run python3 -m http.server -d /project/build/dist")
         package = f"starling_{VERSION}_amd64.deb"
@@ -317,6 +341,80 @@ def satellites():
         equal((shops[1].status()["version"], shops[1].status()["satellite"]["state"]), (NEXT, "in_sync"))
 
 
+def previous():
+    operator = Operator(["office", "shop-1", "shop-2", "shop-3"], "[starling]\noffice\nshop-[1:3]")
+    hosts = office, reverted, converted, closed = operator.hosts
+    token = f"starling_token={secrets.token_hex()}"
+
+    def versions(among=hosts):
+        return [host.status()["version"] for host in among]
+
+    def ids():
+        return [host.status()["id"] for host in (office, converted, closed)]  # A restore gives a host a new id.
+
+    _, backing_up, *installing = code_of("upgrade.md", "Upgrade", placeholders={"VERSION": VERSION}).splitlines()
+    with checks.case(f"the role of {PREVIOUS} makes a cluster of four hosts with its package"):
+        folder = "/project/build/dist-previous"
+        operator.play("install", f"starling_version={PREVIOUS} starling_release_folder={folder} {token}", project=folder)
+        equal(versions(), [PREVIOUS] * 4)
+        first_ids = ids()
+        office("starling set price:discontinued 1.99")
+        contains(office("starling check --all --within 60s"), "4 of 4")
+        office.start_writer("price:")
+        for shop in hosts[1:]:
+            shop.start_writer(f"stock:{shop.name}:")
+        let_write(hosts)
+        reverted.type_in(backing_up)
+    with checks.case("this role upgrades three hosts under load, and names the fourth, which is off"):
+        closed.switch_off()
+        office("starling del price:discontinued")
+        contains(operator.upgrade(VERSION, "dist"), "shop-3 was skipped: unreachable", "Offline members: shop-3")
+        equal(versions(hosts[:3]), [VERSION] * 3)
+        let_write(hosts[:3])
+        wait_until(lambda: "is waiting for shop-3;" in office("starling doctor", code=None), 60, lambda: office("starling doctor", code=None), 1)
+    with checks.case(f"the fourth returns with {PREVIOUS}, and catches up"):
+        closed("systemctl start ssh starlingd")
+        let_write(hosts)
+        contains(closed("starling check --all --within 60s"), "4 of 4")
+        equal(versions([closed]), [PREVIOUS])
+        closed("starling get price:discontinued", code=1)
+    with checks.case(f"one host goes back to {PREVIOUS}, and is upgraded again, both as the manual says"):
+        go_back(reverted, office, VERSION, PREVIOUS, "../dist-previous")
+        let_write(hosts)
+        reverted("rm -r /var/backups/starling-*")
+        reverted.type_in("\n".join(["starling check --within 10m", backing_up, *installing]))  # See "From 0.4 to 0.5".
+        equal(versions(), [VERSION] * 3 + [PREVIOUS])
+    with checks.case("the next run upgrades the fourth; the hosts keep their ids, have the new unit, and need no other change"):
+        operator.upgrade(VERSION, "dist")
+        equal(versions(), [VERSION] * 4)
+        equal(ids(), first_ids)
+        let_write(hosts)
+        wait_until(lambda: "is waiting for" not in office("starling doctor", code=None), 60, lambda: office("starling doctor", code=None), 1)
+        for host in hosts:
+            host("systemctl start starling-ready")
+        equal(re.findall(r"changed=(\d+)", operator.play("install", f"starling_version={VERSION} {token}")), ["0"] * 4)
+    with checks.case("a shop becomes a satellite under load as the manual says, and the role then manages it"):
+        office("starling satellites scopes set shops --read price: --write 'stock:{name}:' --upstream office:7381")
+        converted("sed -i '/^token_file =/d; /^seeds =/d' /etc/starling/starling.toml; rm /etc/starling/token; systemctl restart starlingd")
+        inviting, joining = code_of("satellites.md", "Turn a member into a satellite", placeholders={"s18": converted.name}).split("\n\n")
+        invitation = re.search(r"^sat1\S+", office.type_in(inviting), re.M)[0]
+        converted.type_in(joining.replace("INVITATION", invitation))
+        operator.set_groups("[starling]\noffice\nshop-1\nshop-3\n[starling_satellites]\nshop-2")
+        operator.play("satellites", f"starling_version={VERSION} starling_invitation={invitation}")
+        equal(converted.status()["satellite"]["name"], converted.name)
+        let_write(hosts)
+    with checks.case("the members have every acknowledged write and the delete, and the satellite has exactly its scope"):
+        written = {key for host in hosts for key in host.stop_writer()}
+        print(f"      {len(written):,} writes")
+        converted("starling check --within 60s")
+        contains(office("starling check --all --within 60s"), "3 of 3")
+        office("starling satellites wait shops")
+        for host in (office, reverted, closed):
+            equal(written - host.keys(), set(), f"missing on {host.name}")
+            host("starling get price:discontinued", code=1)
+        equal(converted.keys() ^ {key for key in office.keys() if key.startswith(("price:", "stock:shop-2:"))}, set(), "wrong on the satellite")
+
+
 def compose():
     """The satellite is connected to the office's network only after its start."""
     run("docker", "load", "-i", next(DIST.glob("*_amd64.image.tar.gz")))
@@ -361,7 +459,7 @@ def compose():
             equal((starling(shop, "get", "price:1"), json.loads(starling(shop, "status", "--json"))["satellite"]["name"]), ("1.99", "s17"))
 
 
-PARTS = {part.__name__: part for part in (install, image, arm64, fleet, satellites, compose)}
+PARTS = {part.__name__: part for part in (install, image, arm64, fleet, satellites, previous, compose)}
 if set(sys.argv[1:]) - set(PARTS):
     sys.exit(__doc__)
 for chosen in sys.argv[1:] or PARTS:

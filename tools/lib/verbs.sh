@@ -29,7 +29,8 @@ Usage: tools/dev [--preset asan|tsan] COMMAND [ARGUMENTS]
   test kubernetes [SCENARIO...]
                             test the Helm chart on a local cluster, or on yours with --context NAME
                             --image NAME:TAG (--list, --small, --keep); --previous adds an upgrade from the previous release
-  test release [PART...]    test the release files on clean hosts: install, image, arm64, fleet
+  test release [PART...]    test the release files on clean hosts: install, image, arm64, fleet, satellites,
+                            previous, compose; STARLING_PREVIOUS_DIST selects the previous release's published files
   build [TARGET...]         build all programs, or some targets
   shell [-- COMMAND...]     build, then run a shell or a command with starlingd and starling on PATH
   run -- COMMAND...         run a command in the same way, without building first
