@@ -125,11 +125,6 @@ std::uint64_t transient_bytes(rocksdb::DB& db) {
   return bytes;
 }
 
-std::size_t count_unmerged_files(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family) {
-  const auto found = describe(db, family);
-  return files_at(found, 0).size();
-}
-
 struct Reclaimer::Compaction {
   std::vector<std::string> files;
   int to_level;

@@ -10,7 +10,6 @@
 // CompactRange would do the same, but it also flushes, which starts a new log (rocks_store.cc).
 
 #include <atomic>
-#include <cstddef>
 #include <cstdint>
 #include <functional>
 
@@ -25,9 +24,6 @@ namespace starling::store {
 // Blocks. The disk space of the files that flushes and compactions are still writing, or have
 // replaced and not deleted yet. About as much will be free again when they are done.
 std::uint64_t transient_bytes(rocksdb::DB& db);
-
-// The number of files in level 0. They overlap, so a read may have to search all of them.
-std::size_t count_unmerged_files(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family);
 
 class Reclaimer {
  public:

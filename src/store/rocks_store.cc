@@ -575,8 +575,10 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   }
   // Values are large, and merging their entries costs little.
   const bool has_values = impl_->stale_values > 0;
-  // RocksDB does not merge these while space is short: see update_compaction_mode.
-  const auto unmerged = count_unmerged_files(*impl_->db, impl_->families[records]);
+  std::uint64_t unmerged =
+      0;  // Files that only a merge can put in order: see update_compaction_mode.
+  impl_->db->GetIntProperty(impl_->families[records],
+                            rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &unmerged);
   const bool has_records = (is_urgent ? impl_->stale_records > 0 : impl_->is_much_stale()) ||
                            unmerged >= unmerged_files_max;
   // Even the log of an idle node grows, and only a flush gives its space back to the ballast.

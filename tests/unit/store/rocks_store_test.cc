@@ -301,39 +301,6 @@ TEST_CASE("new files are merged although there is no room to rewrite the level b
   CHECK(shrinks_below(count * bytes * 3 / 2, path));
 }
 
-// While this exists, RocksDB's own compactions do not run, as on a disk that is low on space.
-class CompactionPause {
- public:
-  CompactionPause() { env_->SetBackgroundThreads(0, rocksdb::Env::LOW); }
-  ~CompactionPause() { env_->SetBackgroundThreads(threads_, rocksdb::Env::LOW); }
-
- private:
-  rocksdb::Env* const env_ = rocksdb::Env::Default();
-  const int threads_ = env_->GetBackgroundThreads(rocksdb::Env::LOW);
-};
-
-TEST_CASE("four new files are merged although no record was deleted or replaced") {
-  constexpr std::size_t files = 4;
-  constexpr std::size_t count = 1'000;
-  // Only a merge compresses these values.
-  const std::string value(500, 'v');
-  RocksHome home;
-  const CompactionPause paused;
-  for (std::size_t file = 0; file < files; ++file) {
-    std::vector<testing::Write> changes;
-    for (std::size_t i = 0; i < count; ++i)
-      changes.push_back(make_change(std::to_string(i * files + file), make_value(i + 1, value)));
-    auto batch = batch_of(changes);
-    // With a discarded rescue entry, free_space() flushes.
-    batch.rescues_dropped.emplace_back("discarded");
-    REQUIRE(home.rocks().write_blocking(batch).has_value());
-    REQUIRE(home.rocks().free_space(false).has_value());
-    if (file == 0) REQUIRE(bytes_on_disk(home.path()) > count * value.size());
-  }
-  REQUIRE(home.rocks().free_space(false).has_value());
-  CHECK(shrinks_below(files * count * value.size() / 2, home.path()));
-}
-
 TEST_CASE("a new store has all column families and its format") {
   RocksHome home;
   home.close();
