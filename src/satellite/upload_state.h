@@ -50,6 +50,8 @@ struct RowsState {
     old_copy,
     damaged,
     claiming,  // An operator has decided that this disk's rows win.
+    // It has no rows yet. The host was a member, and its writes may not have reached all others.
+    converted,
   };
 
   std::set<core::Bytes> prefixes{};  // Encoded. This disk has their rows.

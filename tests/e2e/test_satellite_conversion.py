@@ -156,4 +156,24 @@ with Cluster(count=3) as cluster:
         assert small.wait_satellite()["records_stored"] > PRICES
         equal(small.redis("GET", "price:image:99"), office.redis("GET", "price:image:99"))
         equal(found_on(small, foreign), set())
+
+with Cluster(count=3) as cluster:
+    checks.nodes = office, shop, till = cluster.nodes
+    with checks.case("a former member waits until its upstream has the keys that it has handed over to another member"):
+        office.set_scope("shops", ["price:"], more=("--write", "stock:{name}:"))
+        invitation = office.satellite_invitation("shops", "--name", "s18")
+        cluster.wait_equal()
+        cluster.partition([office.name], [shop.name, till.name])
+        shop.redis("SET", "stock:s18:tea", 7)
+        shop.cli("cluster", "leave", "--yes", check=True)
+        shop.stop()
+        till.stop()
+        cluster.heal()
+        shop.start(peers__join=invitation)
+        wait_until(lambda: "another member may have newer keys" in shop.cli("doctor").stdout or "will be deleted" in shop.log(),
+                   120, lambda: shop.cli("doctor").stdout, 1)
+        till.start().wait_ready()
+        wait_until(lambda: shop.cli("check").returncode == 0, 120, lambda: shop.cli("check").stdout, 1)
+        cluster.wait_equal([office.name, till.name])
+        equal([node.redis("GET", "stock:s18:tea") for node in cluster.nodes], [b"7"] * 3)
 checks.end()

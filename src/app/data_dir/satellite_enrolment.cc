@@ -75,6 +75,9 @@ core::Result<store::StorePart> part_to_keep(const ports::Store& store, Past past
     if (first_sync == std::to_underlying(node::FirstSync::done)) {
       for (const auto& keys : part.keys) state.loaded.insert(keys.begin);
     }
+    const satellite::UploadState uploads{
+        .rows = {.ownership = satellite::RowsState::Ownership::converted}};
+    part.facts.emplace_back(ports::Meta::uploads, uploads.encode());
     // Node time must not go back, and the entries of streams wait for their writers' bounds.
     for (const auto name : {ports::Meta::clock, ports::Meta::clock_lease, ports::Meta::heard}) {
       if (auto value = STARLING_TRY(store.read_meta(name))) part.facts.emplace_back(name, *value);

@@ -250,6 +250,7 @@ void WritePrefixes::begin_download() {
   // With an equal number, this disk has erased its prefixes itself, after it had uploaded them.
   const auto stored = *link_->stored_number;
   replaces_disk_ = stored != 0 && stored != number_ && retired_.size() == rows_.prefixes.size();
+  replaces_disk_ |= rows_.ownership == Ownership::converted;
   comparer_.download(loading_, std::bind_front(&WritePrefixes::must_be_complete_to, this),
                      std::bind_front(&WritePrefixes::on_downloaded, this));
 }
