@@ -63,6 +63,19 @@ std::string content_of(FakeHost& host, const std::string& name) {
   return text;
 }
 
+void add_order(FakeHost& host) {
+  change(host, "orders", [](Collection& key) {
+    const core::Bytes fields[] = {"item", "1"};
+    replica::Stream{key}.add(fields);
+  });
+}
+
+std::uint64_t orders_in(FakeHost& host) {
+  return std::stoull(run(host, core::encode_key("orders"), false, [](Collection& key) {
+    return std::to_string(replica::Stream{key}.state().shown);
+  }));
+}
+
 struct Owner : Fleet {
   Owner() {
     scope.write = {"s:"};
@@ -237,6 +250,46 @@ TEST_CASE_FIXTURE(Owner, "what could never be uploaded is refused") {
         }) == refused);
   settle();
   CHECK(is_equal("s:h"));
+}
+
+TEST_CASE_FIXTURE(Owner, "a full upstream gets the deletes behind the values that it refuses") {
+  constexpr std::uint64_t total_bytes = 1 << 30;
+  scope.send = {"orders"};
+  ++scope.version.value;
+  settle_with(a);
+  add(shop, "s:old", "x");
+  add(shop, "s:set", "x");
+  add(shop, "s:set", "y");
+  settle();
+  a.deliver(DiskMeasured{total_bytes / 1000, total_bytes});
+  for (int key = 0; key < 20; ++key)
+    shop.set("s:new" + std::to_string(key), std::string(30'000, 'v'));
+  add_order(shop);
+  wait(10min, 1s);
+
+  shop.del("s:old");
+  change(shop, "s:set", [](Collection& set) { set.erase(Type::set, "x"); });
+  SUBCASE("the satellite has noted them") {}
+  SUBCASE("a comparison has to find them") {
+    restart_shop(shop.store);
+    connect(a);
+  }
+  wait(30s);
+  CHECK(members_of(a, "s:old") == "");
+  CHECK(members_of(a, "s:set") == "y");
+  CHECK(uploads().problem == Problem::disk_full);
+
+  // It does not send its backlog again and again.
+  requests.clear();
+  wait(20min, 1s);
+  CHECK(rows_sent() < 40);
+  CHECK(orders_in(a) == 0);
+
+  a.deliver(DiskMeasured{total_bytes / 2, total_bytes});
+  wait(6min, 1s);
+  settle();
+  CHECK(is_equal("s:new9"));
+  CHECK(orders_in(a) == 1);
 }
 
 // ---- comparisons --------------------------------------------------------------------------------
