@@ -292,6 +292,23 @@ TEST_CASE_FIXTURE(Owner, "a full upstream gets the deletes behind the values tha
   CHECK(orders_in(a) == 1);
 }
 
+TEST_CASE_FIXTURE(Owner, "a large row that is rewritten leaves the streams their part of the rate") {
+  scope.send = {"orders"};
+  scope.bytes_per_day = satellite::limits::bytes_per_day_least;
+  ++scope.version.value;
+  settle_with(a);
+  shop.set("s:state", std::string(1'000'000, 'v'));
+  settle();
+  // At this rate, the row takes 14 minutes, and an order 7 seconds.
+  for (int minute = 0; minute < 120; ++minute) {
+    shop.set("s:state", std::string(10'000, minute < 60 ? 'v' : 'w'));
+    add_order(shop);
+    wait(1min, 5s);
+  }
+  CHECK(orders_in(a) >= 90);
+  CHECK(is_equal("s:state"));
+}
+
 // ---- comparisons --------------------------------------------------------------------------------
 
 TEST_CASE_FIXTURE(Owner, "after a restart, a satellite sends only the rows that differ") {
