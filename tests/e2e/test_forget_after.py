@@ -1,6 +1,7 @@
 """`forget_after` removes members that stay away, and their hosts return by themselves. After `leave` or
 `forget`, only a store without writes of its own does so."""
 import contextlib
+import json
 import pathlib
 import secrets
 import shutil
@@ -148,6 +149,24 @@ def behind_nat(cluster):
             equal((status["roster_members"], status["forgotten_ids"]), (2, 0))
 
 
+def rotation(cluster):
+    a, b = cluster.nodes
+    with checks.case("revoking a token names the absent host that it locks out, and that host returns with a valid token"):
+        for node in (a, b):
+            node.start().wait_ready()
+        b.redis("SET", "sale", 1)
+        [old_id] = stop_until_removed(a, b)
+        equal([host["name"] for host in a.status()["absent"]], [b.name])
+        [old_token] = json.loads(a.cli("cluster", "token", "list", "--json", check=True).stdout)["tokens"]
+        new_token = secrets.token_hex(24)
+        a.cli("redis", "STARLING", "TOKEN", "ADD", new_token, check=True)
+        a.stop()
+        a.start(peers__token=new_token).wait_ready()
+        revoked = a.cli("cluster", "token", "revoke", old_token["id"], check=True)
+        contains(revoked.stdout, f"need a valid token or an invitation to rejoin: {b.name}")
+        wait_for_return(b.start(peers__token=new_token), old_id)
+
+
 @contextlib.contextmanager
 def empty_nodes(count):
     with tempfile.TemporaryDirectory(prefix="starling-") as folder:
@@ -175,5 +194,10 @@ def office_and_shop():
         behind_nat(cluster)
 
 
-side_by_side(checks, four_hosts, office_and_shop)
+def two_hosts():
+    with empty_nodes(2) as cluster:
+        rotation(cluster)
+
+
+side_by_side(checks, four_hosts, office_and_shop, two_hosts)
 checks.end()
