@@ -56,5 +56,11 @@ def main():
         assert view_of(east)[odd.name]["id"] == former  # It has written nothing while it was ahead.
         print(f"doctor has failed after {took:.0f} s without a comparison")
 
+        # Without --yes, the command only shows its warnings.
+        for host in east, shops[0]:
+            assert "only running hub" not in host.cli("cluster", "leave").stderr
+        west.stop()
+        wait_until(lambda: "only running hub" in east.cli("cluster", "leave").stderr, 60, "a warning on the last office", interval=1)
+
 
 main()
