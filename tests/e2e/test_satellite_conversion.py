@@ -120,6 +120,17 @@ with Cluster(count=3) as cluster:
         equal([shop.redis(*command) for command in (("GET", "price:counter"), ("GET", "price:3"), ("XLEN", "price:stream"),
                                                     ("ZRANGE", "price:zset", 0, -1))], [b"2", None, 2, [b"a", b"b"]])
 
+    with checks.case("leave warns on the only upstream of a scope, until the scope has another"):
+        def is_warned(node):
+            return "only upstream of scope shops" in node.cli("cluster", "leave").stderr  # Without --yes, it stays.
+
+        wait_until(lambda: is_warned(office), 30, "the warning", 0.2)
+        assert not is_warned(till)
+        office.set_scope("shops", ["price:"], [office, till])
+        office.cli("satellites", "wait", "shops", check=True)
+        assert not is_warned(office)
+        office.set_scope("shops", ["price:"])
+
     with checks.case("a member that has left converts by its setting, despite crashes, and then serves without an upstream"):
         cluster.wait_equal([office.name, till.name])
         till.cli("cluster", "leave", "--yes", check=True)
