@@ -80,6 +80,14 @@ std::size_t bytes_of(const KeyRows& rows) {
   return bytes;
 }
 
+bool is_delete(const KeyRows& rows) {
+  return rows.type == Type::none || (rows.elements.empty() && !rows.removed.empty());
+}
+
+bool has_only_deletes(const Upload& upload) {
+  return upload.streams.empty() && std::ranges::all_of(upload.keys, is_delete);
+}
+
 // ---- comparisons --------------------------------------------------------------------------------
 
 RowHash hash_row(core::Bytes name, core::BytesView value, std::uint64_t expiry_ms,

@@ -42,6 +42,11 @@ inline std::size_t rows_in(const KeyRows& rows) {
   return 1 + rows.elements.size() + rows.removed.size();
 }
 
+// They only remove a key or elements.
+bool is_delete(const KeyRows& rows);
+// An upstream accepts such an upload even if its disk is full, like a client's DEL.
+bool has_only_deletes(const Upload& upload);
+
 // ---- comparisons --------------------------------------------------------------------------------
 
 // `expiry_ms`: of the key, or a field's own. `detail`: whatever else must be equal.

@@ -61,8 +61,10 @@ std::optional<core::Hlc> RowComparer::oldest() const {
 
 // Otherwise a large difference would have to fit into memory.
 bool RowComparer::awaits_upload() const {
+  if (is_downloading() || !running_) return false;
+  if (changed_.is_full() && changed_.first_refused() != nullptr) return true;
   const auto unsent = changed_.oldest_to_send();
-  return !is_downloading() && running_ && unsent && unsent <= running_->found_at;
+  return unsent && unsent <= running_->found_at;
 }
 
 void RowComparer::advance(satellite::LinkId link,

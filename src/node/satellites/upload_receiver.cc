@@ -315,7 +315,8 @@ void UploadReceiver::store(const LinkPointer& link) {
               core::holds(core::Guard::old_disk_stops);
     if (!*is_old) write_receipt(records, link->sender, upload, *link->receipt);
   };
-  calls_.write({satellite::Receipt::key_of(link->sender.name)}, true, write,
+  const bool needs_space = !satellite::has_only_deletes(upload);
+  calls_.write({satellite::Receipt::key_of(link->sender.name)}, needs_space, write,
                [this, link, is_old](std::optional<Refusal> refusal) {
                  note(*link, refusal);
                  auto& outcome = link->outcome;
@@ -364,7 +365,8 @@ void UploadReceiver::store_rows(const LinkPointer& link) {
     const auto write = [link, &rows, size](RecordAccess& records) {
       *size = write_rows(records, rows);
     };
-    calls_.write({rows.key}, true, write, [=, this, &rows](std::optional<Refusal> refusal) {
+    const bool needs_space = !satellite::is_delete(rows);
+    calls_.write({rows.key}, needs_space, write, [=, this, &rows](std::optional<Refusal> refusal) {
       note(*link, refusal);
       if (refusal || size->value_or(rows.size) != rows.size)
         link->outcome.keys.push_back({index, refusal.has_value(), size->value_or(0)});

@@ -7,6 +7,7 @@
 #include "core/guards.h"
 #include "node/limits.h"
 #include "satellite/limits.h"
+#include "satellite/rows.h"
 
 namespace starling::node {
 
@@ -179,6 +180,8 @@ std::optional<core::Instant> Uploader::next_upload_at(const Link& link) const {
   auto due = outboxes_.next_entries_at(link.streams);
   core::keep_earlier(due, prefixes_.next_rows_at());
   if (!due) return std::nullopt;
+  // Only reading a row shows whether it is a delete.
+  if (!prefixes_.has_rows_to_send()) due = std::max(*due, link.only_deletes_until);
   const bool is_awaited =
       !waits_.empty() || leave_by_ || is_making_way() || prefixes_.are_rows_awaited();
   return std::max({*due, link.paused_until, is_awaited ? core::Instant{} : link.next_upload_at});
@@ -221,7 +224,13 @@ void Uploader::on_resumed(Link& link, satellite::Resumed resumed, core::Hlc upst
 }
 
 void Uploader::begin_upload(Link& link) {
+  using Wanted = WritePrefixes::Wanted;
   link.stage = Stage::reading;
+  if (clock_.instant() < link.only_deletes_until) {
+    return prefixes_.read(
+        satellite::limits::upload_bytes, Wanted::deletes,
+        [this, &link](WritePrefixes::Batch rows) { on_read(link, {}, std::move(rows)); });
+  }
   // An alarm would wait for as long as the upstream delays a large upload.
   const auto bytes =
       link.problem == satellite::Uploaded::Problem::rate
@@ -230,9 +239,10 @@ void Uploader::begin_upload(Link& link) {
   outboxes_.read(
       link.streams, bytes, while_linked(), [this, &link, bytes](Outboxes::Batch entries) {
         const auto share = entries.streams.empty() ? bytes : bytes / 2;
-        prefixes_.read(share, [this, &link, entries = std::move(entries)](auto rows) mutable {
-          on_read(link, std::move(entries), std::move(rows));
-        });
+        prefixes_.read(share, Wanted::all,
+                       [this, &link, entries = std::move(entries)](auto rows) mutable {
+                         on_read(link, std::move(entries), std::move(rows));
+                       });
       });
 }
 
@@ -257,6 +267,7 @@ void Uploader::on_read(Link& link, Outboxes::Batch entries, WritePrefixes::Batch
 
 void Uploader::send(Link& link, satellite::Upload upload) {
   link.sent.clear();
+  link.has_sent_only_deletes = satellite::has_only_deletes(upload);
   std::uint64_t entries = 0;
   for (const auto& part : upload.streams) {
     link.sent.emplace_back(part.stream, part.end());
@@ -273,7 +284,8 @@ void Uploader::send(Link& link, satellite::Upload upload) {
 void Uploader::on_uploaded(Link& link, const satellite::Uploaded& uploaded,
                            core::Hlc upstream_time) {
   link.stage = Stage::idle;
-  link.problem = uploaded.problem;
+  const bool is_still_full = clock_.instant() < link.only_deletes_until;
+  link.problem = is_still_full ? satellite::Uploaded::Problem::disk_full : uploaded.problem;
   for (const auto& [stream, end] : link.sent) {
     const auto& key = link.streams[stream];
     if ((uploaded.refused_streams >> stream & 1) != 0) {
@@ -288,6 +300,7 @@ void Uploader::on_uploaded(Link& link, const satellite::Uploaded& uploaded,
   }
   if (prefixes_.on_uploaded(uploaded)) uploaded_at_ = clock_.instant();
   if (uploaded.refuses_all()) return on_all_refused(link);
+  if (link.has_sent_only_deletes) return;  // The upstream may go on refusing everything else.
   refusals_.reset();
   switches_.reset();
   may_switch_at_ = {};
@@ -296,13 +309,18 @@ void Uploader::on_uploaded(Link& link, const satellite::Uploaded& uploaded,
 void Uploader::retry_now() {
   outboxes_.retry_now();
   prefixes_.retry_now();
-  if (link_) link_->paused_until = std::min(link_->paused_until, link_->next_upload_at);
+  if (!link_) return;
+  link_->paused_until = std::min(link_->paused_until, link_->next_upload_at);
+  link_->only_deletes_until = std::min(link_->only_deletes_until, link_->next_upload_at);
 }
 
 // The link stays if there is no other member, because downloads may still work.
 void Uploader::on_all_refused(Link& link) {
   const auto now = clock_.instant();
-  link.paused_until = now + refusals_.next();
+  // No member may delete this satellite's keys, so only its own deletes can free their space.
+  const bool may_take_deletes =
+      link.problem == satellite::Uploaded::Problem::disk_full && !link.has_sent_only_deletes;
+  (may_take_deletes ? link.only_deletes_until : link.paused_until) = now + refusals_.next();
   if (!link.has_other_upstreams || now < may_switch_at_) return;
   may_switch_at_ = now + switches_.next();
   mirror_.drop_link(satellite::LinkProblem::refuses_uploads);

@@ -82,7 +82,9 @@ class Uploader {
     Stage stage = Stage::new_link;
     core::Instant next_upload_at{};
     core::Instant paused_until{};  // After a refusal. Unlike the above, this holds for WAIT, too.
+    core::Instant only_deletes_until{};  // After a refusal for a full disk.
     std::vector<std::pair<std::uint8_t, satellite::StreamPosition>> sent{};  // Of the open upload.
+    bool has_sent_only_deletes = false;                                      // The same.
     satellite::Uploaded::Problem problem = satellite::Uploaded::Problem::none;
   };
   struct Wait {

@@ -290,12 +290,12 @@ std::optional<core::Instant> WritePrefixes::next_rows_at() const {
   return changed_.first_refused() != nullptr ? std::optional{retry_at_} : std::nullopt;
 }
 
-void WritePrefixes::read(std::size_t bytes, std::function<void(Batch)> done) {
+void WritePrefixes::read(std::size_t bytes, Wanted wanted, std::function<void(Batch)> done) {
   const auto rows = std::clamp<std::size_t>(bytes / satellite::limits::charged_bytes_per_entry, 2,
                                             satellite::limits::upload_entries_max);
-  reading_ = std::make_shared<Reading>(bytes, rows, std::move(done));
+  reading_ = std::make_shared<Reading>(bytes, rows, wanted, std::move(done));
   if (!may_upload()) return end_reading();
-  if (clock_.instant() >= retry_at_) changed_.retry_refused();
+  if (wanted == Wanted::all && clock_.instant() >= retry_at_) changed_.retry_refused();
   const auto& round = changed_.round();
   round.empty() ? end_reading() : read_key(round.begin()->first);
 }
@@ -333,7 +333,12 @@ void WritePrefixes::read_key(core::Bytes key) {
           on_refused(key, UploadStatus::Problem::unreadable);
           return end_reading();
         }
-        auto& [bytes_left, rows_left, done, batch, sent, is_void] = *reading_;
+        auto& [bytes_left, rows_left, wanted, done, batch, sent, is_void] = *reading_;
+        if (wanted == Wanted::deletes && !satellite::is_delete(*rows)) {
+          --rows_left;
+          hold_back(key);
+          return read_after(key);
+        }
         const auto count = satellite::rows_in(*rows);
         const bool is_collection = rows->type > crdt::Type::string;
         const auto& [sub_keys_of_round, is_replaced] = changed_.round().at(key);
@@ -349,6 +354,13 @@ void WritePrefixes::read_key(core::Bytes key) {
         batch.keys.push_back(std::move(*rows));
         read_after(key);
       });
+}
+
+// The key leaves its round, so that later deletes get their turn.
+void WritePrefixes::hold_back(const core::Bytes& key) {
+  retry_at_ = {};  // The Uploader decides when the upstream is offered values again.
+  refused_for_ = UploadStatus::Problem::disk_full;
+  changed_.on_refused(key);
 }
 
 void WritePrefixes::end_reading() {

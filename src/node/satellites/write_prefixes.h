@@ -56,15 +56,21 @@ class WritePrefixes {
   // ---- uploads
   // When there will be something to read; none: not until a client writes.
   std::optional<core::Instant> next_rows_at() const;
+  // There are rows beside those that were refused.
+  bool has_rows_to_send() const { return may_upload() && changed_.has_some_to_send(); }
   // A comparison is waiting for them.
   bool are_rows_awaited() const { return comparer_.awaits_upload(); }
   struct Batch {
     std::vector<satellite::KeyRows> keys{};
     bool has_more = false;
   };
+  enum class Wanted : std::uint8_t {
+    all,
+    deletes,  // The upstream's disk is full. Other keys count as refused, without being sent.
+  };
   // Reads about `bytes` of rows for the next upload, and gives that a new number if there are any.
   // If the link ends meanwhile, it does not call `done`.
-  void read(std::size_t bytes, std::function<void(Batch)> done);
+  void read(std::size_t bytes, Wanted wanted, std::function<void(Batch)> done);
   // The store has all writes that the last read() has seen.
   void on_sending();
   // Returns whether the upstream has taken an upload with rows.
@@ -110,6 +116,7 @@ class WritePrefixes {
   struct Reading {
     std::size_t bytes_left;
     std::size_t rows_left;
+    Wanted wanted;
     std::function<void(Batch)> done;
     Batch batch{};
     std::vector<Sent> sent{};
@@ -138,6 +145,7 @@ class WritePrefixes {
 
   void read_key(core::Bytes key);
   void read_after(const core::Bytes& key);
+  void hold_back(const core::Bytes& key);
   void end_reading();
   void on_refused(const core::Bytes& key, satellite::UploadStatus::Problem problem);
   static bool must_compare(const Sent& sent, std::uint64_t their_size);
