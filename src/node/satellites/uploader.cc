@@ -236,14 +236,29 @@ void Uploader::begin_upload(Link& link) {
       link.problem == satellite::Uploaded::Problem::rate
           ? std::min(satellite::limits::upload_bytes, link.scope->bytes_per_day / 86'400)
           : satellite::limits::upload_bytes;
-  outboxes_.read(
-      link.streams, bytes, while_linked(), [this, &link, bytes](Outboxes::Batch entries) {
-        const auto share = entries.streams.empty() ? bytes : bytes / 2;
-        prefixes_.read(share, Wanted::all,
-                       [this, &link, entries = std::move(entries)](auto rows) mutable {
-                         on_read(link, std::move(entries), std::move(rows));
-                       });
-      });
+  outboxes_.read(link.streams, bytes, while_linked(), [this, &link, bytes](Outboxes::Batch entries) {
+    read_rows(link, bytes, std::move(entries));
+  });
+}
+
+void Uploader::read_rows(Link& link, std::size_t bytes, Outboxes::Batch entries) {
+  using Wanted = WritePrefixes::Wanted;
+  auto& owed = link.owed_to_streams;
+  const auto wanted = owed > 0 && !entries.streams.empty() ? Wanted::none : Wanted::all;
+  for (const auto& part : entries.streams) {
+    for (const auto& entry : part.entries)
+      owed -= std::min(owed, entry.payload.size() + satellite::limits::charged_bytes_per_entry);
+  }
+  if (!entries.has_more) owed = 0;  // Streams that have caught up must not keep the rows back.
+
+  const auto share = entries.streams.empty() ? bytes : bytes / 2;
+  auto done = [this, &link, bytes, read = std::move(entries)](WritePrefixes::Batch rows) mutable {
+    std::size_t used = 0;
+    for (const auto& one : rows.keys) used += satellite::bytes_of(one);
+    if (used > bytes) link.owed_to_streams = used - bytes;
+    on_read(link, std::move(read), std::move(rows));
+  };
+  prefixes_.read(share, wanted, std::move(done));
 }
 
 void Uploader::on_read(Link& link, Outboxes::Batch entries, WritePrefixes::Batch rows) {

@@ -85,6 +85,9 @@ class Uploader {
     core::Instant only_deletes_until{};  // After a refusal for a full disk.
     std::vector<std::pair<std::uint8_t, satellite::StreamPosition>> sent{};  // Of the open upload.
     bool has_sent_only_deletes = false;                                      // The same.
+    // A row cannot be split, so it may exceed the size of an upload. Waiting entries may use as
+    // many bytes before the next rows.
+    std::size_t owed_to_streams = 0;
     satellite::Uploaded::Problem problem = satellite::Uploaded::Problem::none;
   };
   struct Wait {
@@ -104,6 +107,7 @@ class Uploader {
   void advance(Link& link);
   void on_resumed(Link& link, satellite::Resumed resumed, core::Hlc upstream_time);
   void begin_upload(Link& link);
+  void read_rows(Link& link, std::size_t bytes, Outboxes::Batch entries);
   void on_read(Link& link, Outboxes::Batch entries, WritePrefixes::Batch rows);
   void send(Link& link, satellite::Upload upload);
   void on_uploaded(Link& link, const satellite::Uploaded& uploaded, core::Hlc upstream_time);

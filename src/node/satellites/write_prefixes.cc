@@ -295,6 +295,10 @@ void WritePrefixes::read(std::size_t bytes, Wanted wanted, std::function<void(Ba
                                             satellite::limits::upload_entries_max);
   reading_ = std::make_shared<Reading>(bytes, rows, wanted, std::move(done));
   if (!may_upload()) return end_reading();
+  if (wanted == Wanted::none) {
+    reading_->batch.has_more = changed_.has_some_to_send();
+    return end_reading();
+  }
   if (wanted == Wanted::all && clock_.instant() >= retry_at_) changed_.retry_refused();
   const auto& round = changed_.round();
   round.empty() ? end_reading() : read_key(round.begin()->first);

@@ -67,6 +67,7 @@ class WritePrefixes {
   enum class Wanted : std::uint8_t {
     all,
     deletes,  // The upstream's disk is full. Other keys count as refused, without being sent.
+    none,     // The streams have this upload to themselves.
   };
   // Reads about `bytes` of rows for the next upload, and gives that a new number if there are any.
   // If the link ends meanwhile, it does not call `done`.
