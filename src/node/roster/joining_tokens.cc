@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/roster/joining.h"
+#include "node/roster/removal_texts.h"
 
 namespace starling::node {
 namespace {
@@ -49,12 +50,12 @@ void Joining::on_token(const LocalToken& request) {
   if (!tokens)
     return out_.immediately(
         Reply{request.reply_to.answer, AdminResult{false, tokens.error().detail}});
-  const auto before = rosters_.newest().tokens();
-  if (*tokens != before) rosters_.newest().set_tokens(*tokens);
+  const auto before = rosters_.newest();
+  if (*tokens != before.tokens()) rosters_.newest().set_tokens(*tokens);
   if (request.act == LocalToken::Act::offer) {
     // A member's roster with this token was sent after any expulsion that the token must outlast.
     if (confirm_roster() && tokens->add(request.token)) rosters_.newest().set_tokens(*tokens);
-    if (*tokens == before)
+    if (*tokens == before.tokens())
       return out_.immediately(Reply{request.reply_to.answer, AdminResult{true, {}}});
   }
   commit();
@@ -65,7 +66,8 @@ void Joining::on_token(const LocalToken& request) {
                    "remain members"
              : tokens->find(request.token.id)->answer_key.empty()
                  ? " is valid: hosts can join through the members that have it in their settings"
-                 : " is valid: hosts can join with it through any member"));
+                 : " is valid: hosts can join with it through any member") +
+            locked_out_text(before, rosters_.newest()));
 }
 
 }

@@ -5,8 +5,10 @@
 #include <chrono>
 #include <ranges>
 #include <utility>
+#include <vector>
 
 #include "membership/images.h"
+#include "text/words.h"
 
 namespace starling::node {
 namespace {
@@ -174,6 +176,21 @@ std::string images_text(const membership::Roster& roster) {
   return ". These members started from a copy of a data directory, whose key can still admit new "
          "ids: " +
          members;
+}
+
+std::string locked_out_text(const membership::Roster& before, const membership::Roster& after) {
+  std::vector<std::string> names;
+  for (const auto& absent : before.valid_return_keys()) {
+    if (absent.name.empty()) continue;  // Its host has a newer id.
+    if (after.return_key(absent.id).empty()) names.push_back(absent.name);
+  }
+  if (names.empty()) return {};
+  const auto count = names.size();
+  if (count > named_max) names.resize(named_max);
+  return fmt::format(
+      ". Hosts that were removed while offline now need a valid token or an invitation to rejoin: "
+      "{}{}",
+      text::join(names), count > named_max ? fmt::format(" and {} more", count - named_max) : "");
 }
 
 std::string revocations_text(const membership::Roster& before) {

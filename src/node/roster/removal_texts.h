@@ -28,6 +28,9 @@ std::string missed_removals_text(const membership::Roster& ours, const membershi
 // What an expulsion does to the tokens and return keys of the roster `before` it. Begins with ". ",
 // or is empty.
 std::string revocations_text(const membership::Roster& before);
+// Names the absent hosts whose return keys were valid `before` a token was revoked, and are not
+// `after` it. Begins with ". ", or is empty.
+std::string locked_out_text(const membership::Roster& before, const membership::Roster& after);
 // Warns that the host of `id`, which was removed from the roster `before`, can still return on the
 // key of an image. Begins with ". ", or is empty.
 std::string image_key_text(core::NodeId id, const membership::Roster& before,

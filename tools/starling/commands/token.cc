@@ -92,7 +92,8 @@ Command declare_token_revoke() {
   Command command{"revoke", "Revoke a token", R"(
   starling cluster token revoke 5d0c7e21a9b34f68
 
-Hosts that joined with the token remain members.
+Hosts that joined with the token remain members. All hosts that were removed while offline
+(see starling status) then need a valid token or an invitation to rejoin.
 )"};
   auto& options = command.runs<std::string>(revoke_token);
   command.add("ID", options, "The id from starling cluster token list");
