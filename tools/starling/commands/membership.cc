@@ -13,6 +13,7 @@
 #include "api/satellites.h"
 #include "api/status.h"
 #include "tools/starling/client/ask.h"
+#include "tools/starling/client/roster.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/text.h"
 
@@ -46,6 +47,37 @@ Outcome<void> ask_first(bool is_sure, const std::string& what, const std::string
   return failure("not confirmed; nothing was changed", again + " --yes");
 }
 
+// Whether spokes would lose their only path to the other members.
+bool is_last_hub(const Roster& roster, const Member& self) {
+  if (self.role != api::MemberRole::hub) return false;
+  std::size_t others = 0;
+  bool has_spoke = false;
+  for (const auto& member : roster.members) {
+    if (member.self || !member.in_roster) continue;
+    if (member.is_alive() && member.role == api::MemberRole::hub) return false;
+    ++others;
+    if (member.role == api::MemberRole::spoke) has_spoke = true;
+    if (member.role == api::MemberRole::temporary_hub) has_spoke = true;
+  }
+  return has_spoke && others > 1;
+}
+
+// Warns about the hosts that depend on this node. Errors are left to the leave itself to report.
+void warn_before_leave(Context context) {
+  const auto status = call<api::Status>(context.access, {"STARLING", "STATUS"});
+  if (!status || status->satellite || status->removed.value_or(false)) return;
+  auto client = Client::connect(context.access);
+  if (!client) return;
+  const auto roster = ask_roster(*client);
+  const auto* const self = roster ? roster->self() : nullptr;
+  if (self == nullptr) return;
+  if (is_last_hub(*roster, *self)) {
+    context.output.note(
+        "warning: this node is the only running hub. Without it, members behind NAT cannot reach "
+        "other sites; see \"Remove a running host\" in the manual");
+  }
+}
+
 // Begins the leave, and shows its progress. Returns the node's last report.
 Outcome<Received<api::LeaveProgress>> await_leave(const Leave& command, Context context) {
   using namespace std::chrono_literals;
@@ -73,6 +105,7 @@ Outcome<Received<api::LeaveProgress>> await_leave(const Leave& command, Context 
 }
 
 Outcome<Exit> run(const Leave& command, Context context) {
+  warn_before_leave(context);
   STARLING_TRY(ask_first(command.is_sure, "leaving the cluster", "starling cluster leave"));
   const auto report = STARLING_TRY(await_leave(command, context));
   const auto text = escaped(report.text);
