@@ -5,6 +5,7 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <iostream>
 #include <thread>
@@ -62,6 +63,35 @@ bool is_last_hub(const Roster& roster, const Member& self) {
   return has_spoke && others > 1;
 }
 
+// An upstream's address may be a DNS name or that of a router, so links count as evidence, too.
+bool is_known_upstream(const Member& member, const api::ListedScope& scope,
+                       const api::SatelliteList& list) {
+  if (std::ranges::contains(scope.upstreams, member.address)) return true;
+  return std::ranges::any_of(list.satellites, [&](const api::ListedSatellite& satellite) {
+    return satellite.scope == scope.name && satellite.member == member.name;
+  });
+}
+
+// A node of release 0.4 refuses these requests.
+void warn_if_last_upstream(Context context, Client& client, const Roster& roster,
+                           const Member& self) {
+  const auto scopes = call<api::ScopeList>(client, {"STARLING", "SATELLITES", "SCOPES"});
+  if (!scopes || scopes->scopes.empty()) return;
+  const auto list = call<api::SatelliteList>(client, {"STARLING", "SATELLITES", "LIST"});
+  if (!list) return;
+  for (const auto& scope : scopes->scopes) {
+    if (scope.satellites == 0 || !is_known_upstream(self, scope, *list)) continue;
+    const auto can_take_over = [&](const Member& member) {
+      return !member.self && member.is_alive() && is_known_upstream(member, scope, *list);
+    };
+    if (std::ranges::any_of(roster.members, can_take_over)) continue;
+    context.output.note(fmt::format(
+        "warning: this node seems to be the only upstream of scope {} that is running. Without "
+        "it, {} would be cut off; see \"Remove a running host\" in the manual",
+        escaped(scope.name), plural(scope.satellites, "satellite", "satellites")));
+  }
+}
+
 // Warns about the hosts that depend on this node. Errors are left to the leave itself to report.
 void warn_before_leave(Context context) {
   const auto status = call<api::Status>(context.access, {"STARLING", "STATUS"});
@@ -76,6 +106,7 @@ void warn_before_leave(Context context) {
         "warning: this node is the only running hub. Without it, members behind NAT cannot reach "
         "other sites; see \"Remove a running host\" in the manual");
   }
+  warn_if_last_upstream(context, *client, *roster, *self);
 }
 
 // Begins the leave, and shows its progress. Returns the node's last report.
