@@ -236,9 +236,10 @@ void Uploader::begin_upload(Link& link) {
       link.problem == satellite::Uploaded::Problem::rate
           ? std::min(satellite::limits::upload_bytes, link.scope->bytes_per_day / 86'400)
           : satellite::limits::upload_bytes;
-  outboxes_.read(link.streams, bytes, while_linked(), [this, &link, bytes](Outboxes::Batch entries) {
-    read_rows(link, bytes, std::move(entries));
-  });
+  outboxes_.read(link.streams, bytes, while_linked(),
+                 [this, &link, bytes](Outboxes::Batch entries) {
+                   read_rows(link, bytes, std::move(entries));
+                 });
 }
 
 void Uploader::read_rows(Link& link, std::size_t bytes, Outboxes::Batch entries) {

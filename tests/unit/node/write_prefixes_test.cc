@@ -292,7 +292,8 @@ TEST_CASE_FIXTURE(Owner, "a full upstream gets the deletes behind the values tha
   CHECK(orders_in(a) == 1);
 }
 
-TEST_CASE_FIXTURE(Owner, "a large row that is rewritten leaves the streams their part of the rate") {
+TEST_CASE_FIXTURE(Owner,
+                  "a large row that is rewritten leaves the streams their part of the rate") {
   scope.send = {"orders"};
   scope.bytes_per_day = satellite::limits::bytes_per_day_least;
   ++scope.version.value;
