@@ -298,22 +298,23 @@ def fleet():
 
 
 def satellites():
-    groups = "[starling]\noffice\n[starling_satellites]\nshop-[1:2]"
-    operator = Operator(["office", "shop-1", "shop-2"], groups)
+    groups = "[starling]\noffice\n[starling_satellites]\nshop-[1:3]"
+    operator = Operator(["office", "shop-1", "shop-2", "shop-3"], groups)
     office, *shops = operator.hosts
     members = f"starling_version={VERSION} starling_token={secrets.token_hex()}"
     operator.play("install", members)
-    office("starling satellites scopes set shops --read price: --read 'to:{name}:' --upstream office:7381; starling set to:shop-2:note hello")
+    office("starling satellites scopes set shops --read price: --read 'to:{name}:' --send orders --write 'stock:{name}:' --upstream office:7381")
+    office("starling set to:shop-2:note hello")
     invitation = office("starling satellites invite shops --valid forever -q").strip()
     invited = f"starling_version={VERSION} starling_invitation={invitation}"
 
     with checks.case("the role enrols each host under its name, shows the invitation to nobody, and a second run changes nothing"):
         shown = operator.play("satellites", invited, "-v --diff")
-        equal([shop.status()["satellite"]["name"] for shop in shops], ["shop-1", "shop-2"])
+        equal([shop.status()["satellite"]["name"] for shop in shops], ["shop-1", "shop-2", "shop-3"])
         equal(shops[1]("starling get to:shop-2:note").strip(), "hello")
         assert invitation.partition("@")[0] not in shown + shops[0]("journalctl")
         equal(shops[0]("stat -c '%n %a' /etc/starling/*"), "/etc/starling/starling.toml 640\n")
-        equal(re.findall(r"changed=(\d+)", operator.play("satellites", invited)), ["0"] * 2)
+        equal(re.findall(r"changed=(\d+)", operator.play("satellites", invited)), ["0"] * 3)
     with checks.case("the role gives no token to a satellite, and refuses to enrol a member"):
         operator.set_groups("[starling]\nshop-1\n[starling_satellites]\noffice")
         contains(operator.play("install", members, code=2), "shop-1 is a satellite")
@@ -331,14 +332,26 @@ def satellites():
     with checks.case("the role gives the satellites another address"):
         address = office("hostname -i").strip() + ":7381"
         operator.play("satellites", invited, f"-e '{json.dumps({'starling_upstreams': [address]})}'")
-        equal([shop.status()["satellite"]["upstream_address"] for shop in shops], [address] * 2)
+        equal([shop.status()["satellite"]["upstream_address"] for shop in shops], [address] * 3)
+    with checks.case("a satellite that uploads is upgraded before its upstream"):
+        shops[2].start_writer("stock:shop-3:")
+        let_write([shops[2]])
+        operator.upgrade(flags="--limit shop-3")
+        equal([host.status()["version"] for host in operator.hosts], [VERSION] * 3 + [NEXT])
+        shops[2]("starling redis xadd orders '*' item tea; starling check")
+        contains(office("starling redis xrange orders - +"), "tea", "shop-3")
     with checks.case("an upgrade stops at the first satellite, which finds no upstream after its restart"):
         shops[0]("echo STARLING_PEERS_UPSTREAM=127.0.0.1:9 > /etc/starling/environment")
         contains(operator.upgrade(code=2), "127.0.0.1:9")
-        equal([host.status()["version"] for host in operator.hosts], [NEXT, NEXT, VERSION])
+        equal([host.status()["version"] for host in operator.hosts], [NEXT, NEXT, VERSION, NEXT])
     with checks.case("the next run goes on, and names that satellite"):
         contains(operator.upgrade(), "shop-1 is not in sync")
         equal((shops[1].status()["version"], shops[1].status()["satellite"]["state"]), (NEXT, "in_sync"))
+    with checks.case("the office has every write that the uploading satellite has acknowledged"):
+        let_write([shops[2]])
+        written = shops[2].stop_writer()
+        shops[2]("starling check")
+        equal(written - office.keys(), set(), "missing at the office")
 
 
 def previous():
