@@ -15,6 +15,13 @@ namespace {
 
 constexpr std::size_t named_max = 20;  // Hosts in one message.
 
+// For example, "a, b and 3 more".
+std::string list_of_hosts(const std::vector<std::string>& names) {
+  auto listed = text::join(names | std::views::take(named_max));
+  if (names.size() > named_max) listed += fmt::format(" and {} more", names.size() - named_max);
+  return listed;
+}
+
 const char* urgency_text(membership::OverdueReason reason) {
   switch (reason) {
     using enum membership::OverdueReason;
@@ -83,13 +90,12 @@ std::string absence_text(const membership::Contact& member, const membership::Ab
 
 std::string unvouched_text(const std::set<core::NodeId>& ids, const membership::Roster& ours,
                            const membership::Roster& theirs) {
-  std::string names;
-  for (const auto id : ids | std::views::take(named_max)) {
+  std::vector<std::string> names;
+  for (const auto id : ids) {
     const auto* const member = ours.contains(id) ? ours.find(id) : theirs.find(id);
-    names += (names.empty() ? "" : ", ") + membership::called(*member);
+    names.push_back(membership::called(*member));
   }
-  if (ids.size() > named_max) names += " and " + std::to_string(ids.size() - named_max) + " more";
-  return "this node is forgetting " + names +
+  return "this node is forgetting " + list_of_hosts(names) +
          ", whose key was known only to members that had not heard of an expulsion. The expelled "
          "host may have planted it. If such a host is yours, run starling invite here, then "
          "starling join --keep-data INVITATION there";
@@ -97,17 +103,15 @@ std::string unvouched_text(const std::set<core::NodeId>& ids, const membership::
 
 std::string invitation_text(const membership::Contact& expelled, const membership::Roster& roster) {
   if (expelled.invitation == 0 || roster.tokens().find(expelled.invitation) != nullptr) return {};
-  std::string names;
-  std::size_t count = 0;
+  std::vector<std::string> names;
   for (const auto& [id, member] : roster.contacts()) {
-    if (member.invitation != expelled.invitation || ++count > named_max) continue;
-    names += (names.empty() ? "" : ", ") + membership::called(member);
+    if (member.invitation == expelled.invitation) names.push_back(membership::called(member));
   }
-  if (count > named_max) names += " and " + std::to_string(count - named_max) + " more";
   return ". Its invitation " + core::to_hex(expelled.invitation) +
          " is revoked as soon as the inviting member learns of this. " +
-         (count == 0 ? "No other member has used it"
-                     : "These members have used it too, and remain in the cluster: " + names);
+         (names.empty() ? "No other member has used it"
+                        : "These members have used it too, and remain in the cluster: " +
+                              list_of_hosts(names));
 }
 
 // The inviter may have missed a removal, or this node may have forgotten healthy members while it
@@ -164,18 +168,16 @@ std::string image_key_text(core::NodeId id, const membership::Roster& before,
 
 std::string images_text(const membership::Roster& roster) {
   const auto expelled = membership::ids_of_expelled_hosts(roster);
-  std::string members;
-  std::size_t count = 0;
+  std::vector<std::string> names;
   for (const auto& [id, member] : roster.contacts()) {
     const auto image = membership::image_of(member).id;
     if (!roster.membership_history().is_forgotten(image) || expelled.contains(image)) continue;
-    if (++count <= named_max) members += (members.empty() ? "" : ", ") + membership::called(member);
+    names.push_back(membership::called(member));
   }
-  if (members.empty()) return {};
-  if (count > named_max) members += fmt::format(" and {} more", count - named_max);
+  if (names.empty()) return {};
   return ". These members started from a copy of a data directory, whose key can still admit new "
          "ids: " +
-         members;
+         list_of_hosts(names);
 }
 
 std::string locked_out_text(const membership::Roster& before, const membership::Roster& after) {
@@ -185,12 +187,9 @@ std::string locked_out_text(const membership::Roster& before, const membership::
     if (after.return_key(absent.id).empty()) names.push_back(absent.name);
   }
   if (names.empty()) return {};
-  const auto count = names.size();
-  if (count > named_max) names.resize(named_max);
-  return fmt::format(
-      ". Hosts that were removed while offline now need a valid token or an invitation to rejoin: "
-      "{}{}",
-      text::join(names), count > named_max ? fmt::format(" and {} more", count - named_max) : "");
+  return ". Hosts that were removed while offline now need a valid token or an invitation to "
+         "rejoin: " +
+         list_of_hosts(names);
 }
 
 std::string revocations_text(const membership::Roster& before) {
