@@ -94,10 +94,10 @@ void warn_if_last_upstream(Context context, Client& client, const Roster& roster
 
 // Warns about the hosts that depend on this node. Errors are left to the leave itself to report.
 void warn_before_leave(Context context) {
-  const auto status = call<api::Status>(context.access, {"STARLING", "STATUS"});
-  if (!status || status->satellite || status->removed.value_or(false)) return;
   auto client = Client::connect(context.access);
   if (!client) return;
+  const auto status = call<api::Status>(*client, {"STARLING", "STATUS"});
+  if (!status || status->satellite || status->removed.value_or(false)) return;
   const auto roster = ask_roster(*client);
   const auto* const self = roster ? roster->self() : nullptr;
   if (self == nullptr) return;
