@@ -42,7 +42,7 @@ inline std::size_t rows_in(const KeyRows& rows) {
   return 1 + rows.elements.size() + rows.removed.size();
 }
 
-// They only remove a key or elements.
+// Whether these rows only delete a key, or elements of it.
 bool is_delete(const KeyRows& rows);
 // An upstream accepts such an upload even if its disk is full, like a client's DEL.
 bool has_only_deletes(const Upload& upload);

@@ -181,7 +181,7 @@ with Cluster(count=3) as cluster:
         till.stop()
         cluster.heal()
         shop.start(peers__join=invitation)
-        wait_until(lambda: "another member may have newer keys" in shop.cli("doctor").stdout or "will be deleted" in shop.log(),
+        wait_until(lambda: "another member may have newer keys" in shop.cli("doctor").stdout,
                    120, lambda: shop.cli("doctor").stdout, 1)
         till.start().wait_ready()
         wait_until(lambda: shop.cli("check").returncode == 0, 120, lambda: shop.cli("check").stdout, 1)

@@ -180,7 +180,7 @@ std::optional<core::Instant> Uploader::next_upload_at(const Link& link) const {
   auto due = outboxes_.next_entries_at(link.streams);
   core::keep_earlier(due, prefixes_.next_rows_at());
   if (!due) return std::nullopt;
-  // Only reading a row shows whether it is a delete.
+  // A full upstream takes only deletes. Any waiting row may be one, so rows do not wait.
   if (!prefixes_.has_rows_to_send()) due = std::max(*due, link.only_deletes_until);
   const bool is_awaited =
       !waits_.empty() || leave_by_ || is_making_way() || prefixes_.are_rows_awaited();

@@ -83,8 +83,9 @@ class Uploader {
     core::Instant next_upload_at{};
     core::Instant paused_until{};  // After a refusal. Unlike the above, this holds for WAIT, too.
     core::Instant only_deletes_until{};  // After a refusal for a full disk.
-    std::vector<std::pair<std::uint8_t, satellite::StreamPosition>> sent{};  // Of the open upload.
-    bool has_sent_only_deletes = false;                                      // The same.
+    // These two describe the open upload.
+    std::vector<std::pair<std::uint8_t, satellite::StreamPosition>> sent{};
+    bool has_sent_only_deletes = false;
     // A row cannot be split, so it may exceed the size of an upload. Waiting entries may use as
     // many bytes before the next rows.
     std::size_t owed_to_streams = 0;

@@ -249,8 +249,9 @@ void WritePrefixes::begin_download() {
   download_began_at_ = clock_.instant();
   // With an equal number, this disk has erased its prefixes itself, after it had uploaded them.
   const auto stored = *link_->stored_number;
-  replaces_disk_ = stored != 0 && stored != number_ && retired_.size() == rows_.prefixes.size();
-  replaces_disk_ |= rows_.ownership == Ownership::converted;
+  const bool replaces_disk =
+      stored != 0 && stored != number_ && retired_.size() == rows_.prefixes.size();
+  waits_for_all_members_ = replaces_disk || rows_.ownership == Ownership::converted;
   comparer_.download(loading_, std::bind_front(&WritePrefixes::must_be_complete_to, this),
                      std::bind_front(&WritePrefixes::on_downloaded, this));
 }
@@ -260,7 +261,7 @@ void WritePrefixes::begin_download() {
 core::Hlc WritePrefixes::must_be_complete_to() {
   const bool is_late =
       clock_.instant() >= download_began_at_ + satellite::limits::first_rows_timeout;
-  if (!is_late || replaces_disk_) return download_as_of_;
+  if (!is_late || waits_for_all_members_) return download_as_of_;
   if (std::exchange(download_as_of_, {}) != core::Hlc{} && !comparer_.lagging().empty()) {
     storage_.notice(core::Severity::warning, "uploads",
                     "downloading the write prefixes without the member " + comparer_.lagging() +

@@ -56,7 +56,7 @@ class WritePrefixes {
   // ---- uploads
   // When there will be something to read; none: not until a client writes.
   std::optional<core::Instant> next_rows_at() const;
-  // There are rows beside those that were refused.
+  // Whether any row is waiting that has not been refused.
   bool has_rows_to_send() const { return may_upload() && changed_.has_some_to_send(); }
   // A comparison is waiting for them.
   bool are_rows_awaited() const { return comparer_.awaits_upload(); }
@@ -179,7 +179,7 @@ class WritePrefixes {
   // The present download.
   core::Hlc download_as_of_;
   core::Instant download_began_at_{};
-  bool replaces_disk_ = false;  // It waits for all members.
+  bool waits_for_all_members_ = false;
 };
 
 }
