@@ -13,7 +13,7 @@ Usage: tools/dev [--preset asan|tsan] COMMAND [ARGUMENTS]
   release [--packages LIST] build the release files for amd64 and arm64 in build/dist; pass the
                             build-packages.txt of an earlier build to reproduce it exactly
   test quick                run tidy, the unit tests for changed directories, and 20 simulations
-  test                      run tests of every kind on the build of "up" (5 to 6 minutes on two cores)
+  test                      run tests of every kind on the build of "up" (16 minutes on two cores, the first time)
   test all                  also run the sanitizers and the slow tests, as required for a merge
   soak [PART...]            run the long tests with new seeds and print a summary
                             (--minutes N, --seed N, --list)
