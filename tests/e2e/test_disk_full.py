@@ -132,13 +132,17 @@ def play(cluster, disk):
 
     for number in range(IMAGES):
         a.redis("SET", f"image:{number}", os.urandom(IMAGE_BYTES))
-    wait_until(lambda: (writers[1].write() or "").startswith("ERR disk is"), 30, "a disk full of values")
+    # Repair may stop just short of a full disk, so these writes must fill the rest.
+    wait_until(lambda: (writers[1].write() or "").startswith("ERR disk is"), 30, "a disk full of values", interval=0)
     equal(a.redis("DEL", *(f"image:{number}" for number in range(IMAGES))), IMAGES, "deleted images")
     wait_until(lambda: writers[1].write() is None, 15, "a write on edge-b after the values were deleted")
     cluster.wait_equal()
 
-    disk.fill()
-    wait_until(lambda: (writers[1].write() or "").startswith("ERR disk is"), 30, "a refusal, once more")
+    def is_refused_on_filled_disk():
+        disk.fill()  # The store may still be giving back the space of the images.
+        return (writers[1].write() or "").startswith("ERR disk is")
+
+    wait_until(is_refused_on_filled_disk, 30, "a refusal, once more")
     b.stop()
     equal(b.exit_code(), 0, "exit code of who was stopped on a full disk")
 
