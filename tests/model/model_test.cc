@@ -214,6 +214,17 @@ TEST_CASE("what a returning host writes before it is admitted is merged below th
   core::left_out = core::Guard::none;
 }
 
+TEST_CASE("an unsent write is merged although another absent host has forgotten its writer") {
+  Cluster cluster{3, 3};
+  for (const auto action : till_forgets_the_writer) cluster.apply(action);
+  cluster.heal(true);
+  CHECK((cluster.broken() == nullptr));
+  for (const auto& host : cluster.hosts()) {
+    CHECK(is_in(host.held, 0));
+    CHECK_FALSE(is_in(host.rescued, 0));
+  }
+}
+
 TEST_CASE("a join keeps the frontier of a member that is away") {
   using enum Action::Kind;
   Cluster cluster{4, 3};

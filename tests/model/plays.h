@@ -105,6 +105,13 @@ inline const std::vector<Action> tills_share_an_unsent_value = [] {
                              {sync, 1},  {tick_all},     {move_horizon, 0}};
 }();
 
+// As above, and host 1 has then forgotten the writer.
+inline const std::vector<Action> till_forgets_the_writer = [] {
+  auto way = tills_share_an_unsent_value;
+  way.push_back({Action::Kind::forget, 1, 3});
+  return way;
+}();
+
 inline const std::array<Play, 44> plays{{
     {"power fails", {.power_losses = 1, .messages = 2}},
     {"deleted and written again", {.erasures = 2, .cuts = 4, .power_losses = 1, .messages = 1}},

@@ -272,6 +272,55 @@ TEST_CASE("a value stays deleted although the members have received only its del
   CHECK(fleet.host(neighbour).status()->rescued_records == 2);
 }
 
+TEST_CASE("the writes and deletes of a host that was retired at an absent site are merged") {
+  constexpr std::size_t till = 3, retired = 4;
+  bool leaves = true;
+  bool is_invited = false;
+  SUBCASE("it has left") {}
+  SUBCASE("it was forgotten") { leaves = false; }
+  SUBCASE("the site returns by invitation") { is_invited = true; }
+  Fleet fleet{{.hosts = 5, .forget_after = 60s}};
+  fleet.found(5);
+  fleet.run_for(20s);
+  fleet.write(office, 1);
+  fleet.run_for(10s);
+
+  fleet.split(till);
+  fleet.run_for(30s);
+  fleet.erase(retired, 1);
+  fleet.write(retired, 2);
+  fleet.run_for(10s);
+  const auto retired_id = fleet.host(retired).id();
+  if (leaves) {
+    fleet.deliver(retired, node::LocalLeave{fleet.reply_to(retired), 60s});
+  } else {
+    fleet.kill(retired);
+    fleet.run_for(60s);
+    fleet.deliver(till, node::LocalForget{fleet.reply_to(till), core::to_text(retired_id)});
+  }
+  const auto is_removed = [&] { return !fleet.host(till).node().roster().contains(retired_id); };
+  REQUIRE(fleet.run_until(is_removed, 1min));
+  if (leaves) fleet.kill(retired);
+
+  const auto removed_ms = fleet.host(till).node_time().ms();
+  fleet.write(office, 0);
+  fleet.run_for(125s);
+  fleet.erase(office, 0);
+  const auto has_passed = [&] { return fleet.host(office).status()->horizon.ms() > removed_ms; };
+  REQUIRE(fleet.run_until(has_passed, 10min));
+
+  const auto former = fleet.host(till).id();
+  if (is_invited) fleet.rejoin(till, office);
+  fleet.run_for(5s);
+  fleet.split(0);
+  REQUIRE(fleet.run_until([&] { return fleet.host(till).id() != former; }, 2min));
+  const auto is_current = [](Host& host) { return host.status()->is_current; };
+  REQUIRE(fleet.run_until([&] { return fleet.is_equal() && fleet.count(is_current) == 4; }, 3min));
+  CHECK(fleet.audit().empty());
+  CHECK(fleet.host(till).status()->rescued_records == 0);
+  CHECK(fleet.host(office).node().roster().return_key(retired_id).empty());
+}
+
 TEST_CASE_FIXTURE(Shop, "a prefer rule follows a host through its returns") {
   const core::ConflictRule rule{core::ConflictRule::Kind::prefer, {fleet.host(shop).id()}};
   const auto rules = std::make_shared<const core::ConflictRules>(

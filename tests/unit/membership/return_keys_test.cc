@@ -65,6 +65,24 @@ TEST_CASE_FIXTURE(Rosters, "a host that has left, or that an operator has remove
   }
 }
 
+TEST_CASE_FIXTURE(Rosters, "a removal that a returning host brings revokes the key") {
+  using enum RemovalReason;
+  auto history = after.membership_history();
+  history.add({.id = shop.id, .newest = {60}});
+  REQUIRE(after.follow(history));
+  for (const auto reason : {left, forgotten}) {
+    const auto site = removing(before, shop, reason);
+    auto by_key = after;
+    REQUIRE(by_key.follow(history, site));
+    CHECK(by_key.return_key(shop.id).empty());
+    const auto invited = after.with(Roster::of_forgotten(site, after));
+    CHECK(invited.membership_history() == history);
+    CHECK(invited.with(after).return_key(shop.id).empty());
+  }
+  const auto kept = Roster::of_forgotten(removing(before, shop, expelled), after);
+  CHECK(after.with(kept).membership_history().removal_reason(shop.id) == forgotten);
+}
+
 TEST_CASE_FIXTURE(Rosters, "a return key is revoked if another member knows a different key") {
   auto rotated = shop;
   rotated.key = core::Bytes(32, 'n');

@@ -108,6 +108,45 @@ TEST_CASE_FIXTURE(Return, "a host that has rejoined without its purge still fall
   CHECK(merge().membership_history.find(cat)->since == Hlc{60});
 }
 
+// Dan was a member, too. It was removed both by the office and in the shop, which has its writes.
+struct TwoRemovals : Return {
+  TwoRemovals() {
+    office.membership_history.add({.id = dan, .since = {10}, .until = {12}, .newest = {15}});
+  }
+
+  void remove_in_shop(RemovalReason reason) {
+    shop.membership_history.add({.id = dan,
+                                 .until = {11},
+                                 .reason = reason,
+                                 .received = {40},
+                                 .newest = {40},
+                                 .newest_at_removal = {40}});
+  }
+};
+
+TEST_CASE_FIXTURE(TwoRemovals, "a removal at an absent site leaves the host's writes unseen") {
+  SUBCASE("it has left") { remove_in_shop(RemovalReason::left); }
+  SUBCASE("it was forgotten") { remove_in_shop(RemovalReason::forgotten); }
+  const auto met = merge();
+  CHECK(*met.membership_history.find(dan) ==
+        MembershipInterval{.id = dan, .since = {10}, .until = {11}, .newest = {15}});
+
+  // The shop gets the answer of an office that has merged already.
+  office.membership_history = met.membership_history;
+  CHECK(merge().membership_history == met.membership_history);
+}
+
+TEST_CASE_FIXTURE(TwoRemovals, "an expulsion counts even if an absent site has made it") {
+  remove_in_shop(RemovalReason::expelled);
+  CHECK(merge().membership_history.find(dan)->is_expelled());
+}
+
+TEST_CASE_FIXTURE(TwoRemovals, "a host that has returned can forget absent ids, even its own") {
+  office.membership_history = shop.membership_history = merge().membership_history;
+  for (const auto id : {bob, dan}) shop.membership_history.forget(id, {10});
+  CHECK(merge().membership_history == shop.membership_history);
+}
+
 TEST_CASE("in one history, a member unknown to the other side counts from that side's reach on") {
   auto left = standing(ann, {ann, bob}, {50});
   auto right = standing(bob, {ann, bob}, {80});
