@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
+
 #include "core/little_endian.h"
 #include "fake_host.h"
 #include "introductions.h"
@@ -68,6 +70,36 @@ TEST_CASE("a node takes a new id when a member says that it may return, and at n
   CHECK_FALSE(host.node.status(host.now).forgotten_by);
   host.deliver(PeerRefused{"host-2:1", {2}, LinkRefusal::absent, true});
   CHECK(host.starts_anew.size() == 1);
+}
+
+TEST_CASE("a removed host dials the member that has refused it, also under its new id") {
+  core::NodeId office;
+  SUBCASE("a member that has moved") { office = core::NodeId{2}; }
+  SUBCASE("a member that has joined meanwhile") { office = core::NodeId{7}; }
+  FakeHost host{FakeHost::options_of(1), settled_past()};
+  host.start();
+  host.deliver(PeerRefused{"new-office:1", office, LinkRefusal::absent, true});
+  REQUIRE(host.starts_anew.size() == 1);
+
+  auto persisted = FakeHost::entered(9, {1, 2});
+  persisted.identity.former_id = {1};
+  persisted.identity.removed_id = host.identity().removed_id;
+  persisted.last_addresses = host.store.meta[ports::Meta::last_addresses];
+  FakeHost again{FakeHost::options_of(9), persisted};
+  again.start();
+  CHECK(std::ranges::contains(again.dialled, "new-office:1"));
+
+  // Once it is back, it dials only for members.
+  membership::RosterContents theirs{.entries = {entry(2)},
+                                    .forgotten = {{.id = {1}, .until = moved}}};
+  if (office != core::NodeId{2}) theirs.entries.push_back(entry(office.value));
+  hear(again, introduction(office.value, theirs));
+  again.pass(2s);
+  REQUIRE_FALSE(again.node.roster().contains({1}));
+  const auto is_for_anyone = [](const Dial& dial) {
+    return dial.address == "new-office:1" && !dial.peer;
+  };
+  CHECK(std::ranges::none_of(again.dials, is_for_anyone));
 }
 
 TEST_CASE("a removed host must wait until the horizon has reached its return time") {
