@@ -531,6 +531,20 @@ TEST_CASE_FIXTURE(Owner, "a prefix that has left the scope can only be read and 
   CHECK(content_of(a, "s:1") == "string 0 v");
 }
 
+TEST_CASE_FIXTURE(Owner, "a prefix that has left the scope is dropped when its keys have expired") {
+  shop.set("s:1", "v");
+  expire(shop, "s:1", in(shop, 90s));
+  settle();
+  scope.write = {"t:"};
+  ++scope.version.value;
+  settle_with(a);
+  wait(70s, 1s);
+  CHECK(uploads().problem == Problem::retired);
+  wait(90s, 1s);
+  CHECK(shop.node.access_to(0, "s:1") == Access::none);
+  CHECK(uploads().problem == Problem::none);
+}
+
 // ---- a hostile satellite ------------------------------------------------------------------------
 
 TEST_CASE_FIXTURE(Owner, "a request for rows that a satellite could not have ends its link") {
