@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <vector>
 
 #include "core/key.h"
 #include "sim/checkers.h"
@@ -242,6 +243,46 @@ TEST_CASE("a shop that restarts gets its backlog once") {
   fleet.run_for(2min);
   CHECK(fleet.is_equal());
   CHECK(fleet.traffic[0].records_sent < 1'100);
+}
+
+// Long keys make a small store ask questions as large as those of a large one.
+TEST_CASE("a shop catches up although its questions take longer to send than a cut is kept") {
+  Fleet fleet{{.hosts = 2, .offices = 1}};
+  fleet.found(fleet.size());
+  fleet.run_for(1min);
+  core::Prng prng{1};
+  std::vector<core::Bytes> keys(5'000);
+  for (auto& key : keys) {
+    core::Bytes name(2'000, 'k');
+    for (auto& byte : name) byte = static_cast<char>(1 + prng.below(255));
+    key = core::encode_key(name);
+  }
+  const auto write_every = [&](std::size_t step) {
+    for (std::size_t at = 0; at < keys.size(); at += step) {
+      const auto& key = keys[at];
+      fleet.call(0, key, [key, value = std::to_string(step)](node::RecordAccess& records) {
+        records.put(key, value, 0);
+      });
+      fleet.run_for(4ms);
+    }
+    fleet.run_for(1min);
+  };
+  write_every(1);
+  REQUIRE(fleet.is_equal());
+  fleet.kill(1);
+  write_every(25);
+  fleet.kill(0);  // Now only a repair can bring these writes.
+  fleet.start(0);
+  fleet.run_for(10s);
+
+  // The repair walks the tree, as it would if there were too many differences for a sketch.
+  fleet.alter_frame = [](std::size_t, node::Frame& frame) {
+    auto* const message = std::get_if<reconcile::Message>(&frame.body);
+    if (auto* const probe = std::get_if<reconcile::Probe>(message)) probe->tallies.clear();
+  };
+  fleet.network().narrow(1);
+  fleet.start(1);
+  CHECK(fleet.run_until([&] { return fleet.is_equal(); }, 5min).has_value());
 }
 
 TEST_CASE("nodes are equal soon after a thaw, and after a slow link has recovered") {

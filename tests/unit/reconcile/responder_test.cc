@@ -380,11 +380,25 @@ TEST_CASE("forbidden questions are refused, and the session stays open") {
   CHECK(host.responder.sessions() == 1);
 }
 
-TEST_CASE("a question about a dropped cut is answered at once") {
+TEST_CASE("a question about a dropped cut is answered at the newest cut") {
   Host host;
   host.ask(host.probe());
   const auto basis = host.filled.basis();
   host.filled.age();
+  const core::Range range{numbered_key(0), numbered_key(10)};
+  REQUIRE(host.say(Descend{.session = session, .basis = basis, .to_list = {range}}).has_value());
+  const auto list = only<List>(host.effects).at(0);
+  auto listing = host.filled.side.list(list.range, list.options);
+  host.effects.clear();
+  list.done(noon, host.effects, listing);
+  CHECK(sent<DescendReply>(host.effects).at(0).lists.at(0).items.size() == 10);
+}
+
+TEST_CASE("a question about a cut that is not applied yet is refused") {
+  Host host;
+  host.ask(host.probe());
+  auto basis = host.filled.basis();
+  basis.cut.second += 1;
   REQUIRE(host.say(Descend{.session = session, .basis = basis, .request = 1}).has_value());
   CHECK(sent<DescendReply>(host.effects).at(0).gone);
 }

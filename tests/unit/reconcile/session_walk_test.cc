@@ -326,6 +326,38 @@ TEST_CASE("after its cut is dropped, a session probes again and continues at a n
   CHECK(again.to_list == question.to_list);
 }
 
+TEST_CASE("a walk goes on if its probe has waited in a queue until the cut was dropped") {
+  Played one;
+  one.start();
+  one.answer_probe(Verdict::differ);
+  const auto question = sent<Descend>(one.effects).at(0);
+  REQUIRE(one.hear(DescendReply{.request = question.request, .gone = true}));
+  one.ours.age();
+  const auto newest = one.ours.index().newest_cut();
+  REQUIRE(one.hear(ProbeReply{.verdict = Verdict::gone, .newest_cut = newest}, noon + 15s));
+  CHECK(only<Ended>(one.effects).empty());
+  CHECK(sent<Probe>(one.effects).at(0).basis.cut == newest);
+}
+
+TEST_CASE("a walk probes for a new cut only when it has a question to ask") {
+  Played one;
+  one.start();
+  one.answer_probe(Verdict::differ);
+  // So many leaves pause the listing of the remaining keys.
+  DescendReply reply{.request = sent<Descend>(one.effects).at(0).request};
+  auto begin = core::all_keys().begin;
+  for (std::uint64_t leaf = 0; leaf < 256; ++leaf) {
+    const auto end = numbered_key(leaf);
+    reply.lists.push_back({.range = {begin, end}});
+    begin = end;
+  }
+  one.ours.age();
+  REQUIRE(one.hear(reply));
+  CHECK(sent<Probe>(one.effects).empty());
+  one.serve();
+  CHECK(sent<Probe>(one.effects).size() == 1);
+}
+
 TEST_CASE("a repair on a busy link waits for the largest value, but not forever") {
   Played one;
   one.start();
