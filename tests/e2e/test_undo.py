@@ -26,6 +26,7 @@ from resp import Connection, ReplyError  # noqa: E402
 from timing import IS_UNTIMED, stretched, timed  # noqa: E402
 
 checks = Checks()
+TIMEOUT = f"{stretched(20)}s"  # Of `starling`, for each reply.
 
 
 @contextlib.contextmanager
@@ -100,7 +101,8 @@ def run(node, line, code=0):
 
 def shell(node, line, code=0):
     """Returns both outputs."""
-    done = subprocess.run(["bash", "-c", line], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+    script = f'starling() {{ command starling --timeout {TIMEOUT} "$@"; }}\n{line}'
+    done = subprocess.run(["bash", "-c", script], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True, timeout=stretched(600), env={**os.environ, "PATH": f"{node.cluster.bin_folder}:{os.environ['PATH']}"})
     if options.verbose:
         print(f"$ {line}\n{done.stdout[:3000]}", flush=True)
@@ -523,7 +525,7 @@ def three():
             until = moment(a, b, c)
             cluster.partition([a.name, b.name], [c.name])
             undo = subprocess.Popen([cluster.binary("starling"), "--addr", b.socket_path, "undo", "raced", "--since", since, "--until", until,
-                                     "--by", b.name, "--yes"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+                                     "--by", b.name, "--yes", "--timeout", TIMEOUT], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
             send(c, ["SET raced new"])
             wait_until(lambda: b.redis("GET", "raced"), 60, "the undo", interval=0.01)
             cluster.heal()
@@ -538,7 +540,7 @@ def three():
             send(b, (["DEL", *words] for words in keys[:10]))
             left = b.redis("DBSIZE")
             undo = subprocess.Popen([cluster.binary("starling"), "--addr", b.socket_path, "undo", "--prefix", "cart:", "--since", since,
-                                     "--by", b.name, "--yes"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+                                     "--by", b.name, "--yes", "--timeout", TIMEOUT], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
             wait_until(lambda: b.redis("DBSIZE") > left, 60, "the first keys", interval=0.001)
             undo.send_signal(signal.SIGINT)
             text = undo.communicate()[0]
@@ -551,7 +553,7 @@ def three():
             since = moment(b)
             send(b, (["DEL", *words] for words in keys[:10]))
             undo = subprocess.Popen([cluster.binary("starling"), "--addr", b.socket_path, "undo", "--prefix", "cart:", "--since", since,
-                                     "--by", b.name, "--yes"], stdout=subprocess.DEVNULL,
+                                     "--by", b.name, "--yes", "--timeout", TIMEOUT], stdout=subprocess.DEVNULL,
                                     preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_IGN))
             wait_until(lambda: undo.send_signal(signal.SIGHUP) or undo.poll() is not None, 120, "the end of the undo", interval=0.001)
             equal(undo.returncode, 0)
