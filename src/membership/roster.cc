@@ -155,16 +155,10 @@ bool has_missed_revocation(const TokenTable& tokens, const TokenTable& other) {
   });
 }
 
-// The interval as release 0.4 knows it.
-stability::MembershipInterval without_return_times(stability::MembershipInterval interval) {
-  interval.received = interval.newest = interval.newest_at_removal = interval.returns_after = {};
-  return interval;
-}
-
 bool fits_release_0_4(const RosterContents& contents) {
   if (contents.is_upgraded || !contents.return_keys.empty()) return false;
   return std::ranges::all_of(contents.forgotten, [](const auto& interval) {
-    return interval == without_return_times(interval);
+    return interval == stability::without_return_times(interval);
   });
 }
 
@@ -349,7 +343,10 @@ void Roster::pass_return_keys(const Roster& other, Shared& merged) const {
   const bool is_stale =
       has_missed_expulsion(*this, other) || has_missed_revocation(tokens(), other.tokens());
   for (const auto& [id, entry] : shared_->return_keys) {
-    merged.merge_return_key(is_stale ? ReturnKey{id} : entry);
+    // The merge may have overruled that removal for the sake of the host's writes.
+    const auto* const there = other.membership_history().find(id);
+    const bool is_retired = there != nullptr && there->is_retired();
+    merged.merge_return_key(is_stale || is_retired ? ReturnKey{id} : entry);
     const auto* const member = other.find(id);
     if (member == nullptr || member->key.empty()) continue;
     // The other roster may know of a rotation that the removing members have missed.
@@ -451,12 +448,16 @@ core::Result<Roster> Roster::from(RosterContents contents) {
 Roster Roster::of_forgotten(const Roster& roster, const Roster& there) {
   auto forgotten = roster.membership_history().forgotten();
   std::erase_if(forgotten, [&](const auto& interval) { return there.contains(interval.id); });
+  Roster kept;
   for (auto& interval : forgotten) {
+    if (there.membership_history().overrules(interval)) {
+      interval = stability::overruled(interval);
+      kept.shared_->return_keys.emplace(interval.id, ReturnKey{interval.id});
+    }
     interval.reason = std::min(interval.reason, stability::RemovalReason::forgotten);
     // Members of release 0.4 would drop these times, and never reach the same hash.
-    if (!there.is_upgraded()) interval = without_return_times(interval);
+    if (!there.is_upgraded()) interval = stability::without_return_times(interval);
   }
-  Roster kept;
   kept.shared_->history.add(forgotten);
   kept.shared_->tokens = roster.tokens().revoked();
   return kept;

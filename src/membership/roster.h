@@ -52,7 +52,8 @@ class Roster {
   static core::Result<Roster> from(RosterContents contents);
   // Returns only the forgotten ids and revoked tokens of `roster`, which a node keeps when it
   // returns. Ids that are members in `there` are left out. No id is marked as expelled, because
-  // that mark needs the list of members, and no key may return.
+  // that mark needs the list of members, and no key may return. Of a removal that `there`
+  // overrules, only the revocation of the return key remains.
   static Roster of_forgotten(const Roster& roster, const Roster& there = {});
   // Returns the members and forgotten ids of both rosters. To merge two clusters, use
   // stability/history_merge.h instead.

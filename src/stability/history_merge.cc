@@ -37,6 +37,14 @@ bool is_returning(const Position& node, const Position& other) {
          node.membership_history.removal_reason(former->id) != RemovalReason::absent;
 }
 
+// Whether `node` is returning, and has yet to hear that `other` admits it. Once it has heard that,
+// its removals count like those of any member.
+bool awaits_readmission(const Position& node, const Position& other) {
+  if (!is_returning(node, other)) return false;
+  const auto* const admitted = other.membership_history.find(node.self);
+  return admitted == nullptr || node.membership_history.find(node.self)->since < admitted->since;
+}
+
 // Whether `node` was removed for a purge that has yet to reach it. If it has rejoined, then only
 // with hosts that have missed that purge, too.
 bool has_missed_purge(const Position& node, const Position& other) {
@@ -58,7 +66,9 @@ void add_all(MembershipHistory& membership_history, const Position& from, const 
   std::vector<MembershipInterval> intervals{theirs.begin(), theirs.end()};
   // A member that lists the node has already heard of the hosts that joined it.
   const bool returns = to.membership_history.find(from.self) == nullptr && is_returning(from, to);
+  const bool was_absent = awaits_readmission(from, to);
   for (auto& interval : intervals) {
+    if (was_absent && to.membership_history.overrules(interval)) interval = overruled(interval);
     if (returns && joined_during_absence(interval, from, to)) interval = never_heard_of(interval);
     interval.since = since(interval, to);
   }

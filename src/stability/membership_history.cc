@@ -95,6 +95,12 @@ bool MembershipHistory::was_received(const core::Stamp& write) const {
   return interval->since < write.hlc && write.hlc <= std::max(interval->until, interval->received);
 }
 
+bool MembershipHistory::overrules(const MembershipInterval& brought) const {
+  if (!brought.is_retired()) return false;
+  const auto* const known = find(brought.id);
+  return known != nullptr && known->may_return();
+}
+
 std::vector<core::NodeId> MembershipHistory::members() const {
   std::vector<core::NodeId> members;
   for (const auto& interval : intervals_) {

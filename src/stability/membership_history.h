@@ -50,6 +50,9 @@ class MembershipHistory {
   bool began_during_absence(core::Hlc generation, core::NodeId writer) const;
   // For a write at or below the horizon: whether the members have held it, or a successor.
   bool was_received(const core::Stamp& write) const;
+  // Whether this history has removed an id as absent that a returning host has retired meanwhile.
+  // That host may hold the id's offline writes, which only the entry of an absent id lets merge.
+  bool overrules(const MembershipInterval& brought) const;
   std::vector<core::NodeId> members() const;
 
   // If the id is known already, the intersection of both intervals counts.

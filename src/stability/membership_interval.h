@@ -16,7 +16,8 @@
 namespace starling::stability {
 
 // Why a member was removed, which decides how its host may return. Ordered by strictness: if
-// members have removed one id for different reasons, the strictest counts.
+// members have removed one id for different reasons, the strictest counts. For a removal by a host
+// that was absent itself, see MembershipHistory::overrules.
 enum class RemovalReason : std::uint8_t {
   absent,     // By the other members, as `forget_after` allows.
   left,       // By `leave`.
@@ -43,6 +44,10 @@ struct MembershipInterval {
 
   constexpr bool is_member() const { return until == still; }
   constexpr bool is_expelled() const { return reason == RemovalReason::expelled; }
+  // An operator has removed it, but has not declared it stolen.
+  constexpr bool is_retired() const {
+    return !is_member() && (reason == RemovalReason::left || reason == RemovalReason::forgotten);
+  }
   // It was removed as absent, and the members have recorded what they had stored of it. Release 0.4
   // did not record that, and would refuse the old writes that such a host brings back.
   constexpr bool may_return() const {
@@ -60,6 +65,19 @@ constexpr MembershipInterval never_heard_of(MembershipInterval interval) {
   interval.reason = RemovalReason::absent;
   interval.newest = {1};  // Zero would mean that nothing is known.
   return interval;
+}
+
+// The interval as release 0.4 knows it.
+constexpr MembershipInterval without_return_times(MembershipInterval interval) {
+  interval.received = interval.newest = interval.newest_at_removal = interval.returns_after = {};
+  return interval;
+}
+
+// What remains of a removal that the members' own overrules. Its timestamps would say that they
+// have stored writes which only the absent site holds.
+constexpr MembershipInterval overruled(MembershipInterval interval) {
+  interval.reason = RemovalReason::absent;
+  return without_return_times(interval);
 }
 
 // Both intervals are true of one member, so only their intersection counts. Commutative,

@@ -256,7 +256,8 @@ void Cluster::enter(Host& host, const stability::MembershipHistory& membership_h
 
 void Cluster::invite(Host& host, stability::MembershipHistory of_inviter) {
   for (const auto& interval : host.membership_history().forgotten()) {
-    if (!of_inviter.contains(interval.id) && holds(Guard::forgotten_stay)) of_inviter.add(interval);
+    if (of_inviter.contains(interval.id) || !holds(Guard::forgotten_stay)) continue;
+    of_inviter.add(of_inviter.overrules(interval) ? stability::overruled(interval) : interval);
   }
   host.belongs_to_cluster = true;
   enter(host, of_inviter);

@@ -112,7 +112,7 @@ inline const std::vector<Action> till_forgets_the_writer = [] {
   return way;
 }();
 
-inline const std::array<Play, 44> plays{{
+inline const std::array<Play, 45> plays{{
     {"power fails", {.power_losses = 1, .messages = 2}},
     {"deleted and written again", {.erasures = 2, .cuts = 4, .power_losses = 1, .messages = 1}},
     {"forgotten members come back", {.power_losses = 1, .forgets = 2, .messages = 2}},
@@ -253,6 +253,13 @@ inline const std::array<Play, 44> plays{{
       .is_durable = true,
       .before = tills_share_an_unsent_value}},
     {"hosts rest, and power fails", {.cuts = 4, .power_losses = 2, .rests = 3, .messages = 1}},
+    {"a till returns that has forgotten the writer of an unsent value",
+     {.cuts = 6,
+      .forgets = 3,
+      .removes_absent = true,
+      .messages = 1,
+      .is_durable = true,
+      .before = till_forgets_the_writer}},
 }};
 
 }
