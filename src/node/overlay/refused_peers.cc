@@ -88,25 +88,29 @@ std::string text_of(const PeerRefused& refused, bool is_alone) {
   return "it gave no reason";
 }
 
+bool was_dialled(const PeerRefused& refused) {
+  return refused.address.contains(':') && !refused.address.ends_with(']');
+}
+
 std::optional<core::Notice> RefusedPeers::on_refused(const PeerRefused& refused,
                                                      const std::string& name, core::Instant now,
                                                      bool is_alone) {
-  const bool was_dialled = refused.address.contains(':') && !refused.address.ends_with(']');
+  const bool is_dialled = was_dialled(refused);
   const bool is_new = !peers_.contains(refused.address);
-  if (is_new) ensure_capacity(was_dialled);
+  if (is_new) ensure_capacity(is_dialled);
   auto& peer = peers_[refused.address];
   const auto pause = now - peer.heard_at;
   const bool is_retry = !is_new && pause <= caller_pause_max;
   peer.longest_pause = is_retry ? std::max(peer.longest_pause, pause) : core::Duration{};
   const auto reason = text_of(refused, is_alone);
-  if (was_dialled && peer.shown.reason != reason) peer.logged_at.reset();
-  peer.shown = {name, refused.address, reason, {}, was_dialled, refused.reason, refused.is_by_peer};
+  if (is_dialled && peer.shown.reason != reason) peer.logged_at.reset();
+  peer.shown = {name, refused.address, reason, {}, is_dialled, refused.reason, refused.is_by_peer};
   peer.heard_at = now;
-  peer.retry_at = now + (was_dialled ? refused.pause : next_pause_after(peer.longest_pause));
-  const bool is_too_early = !was_dialled && now < next_log_at_;
+  peer.retry_at = now + (is_dialled ? refused.pause : next_pause_after(peer.longest_pause));
+  const bool is_too_early = !is_dialled && now < next_log_at_;
   if (is_too_early || (peer.logged_at && now < *peer.logged_at + log_again_after)) return {};
   peer.logged_at = now;
-  if (!was_dialled) next_log_at_ = now + log_pause;
+  if (!is_dialled) next_log_at_ = now + log_pause;
   const auto whom = name.empty() ? refused.address : name + " at " + refused.address;
   return core::Notice{core::Severity::warning, "link",
                       "no link to " + whom + ": " + reason + retry_text(refused.pause)};

@@ -33,6 +33,11 @@ constexpr core::Duration dial_inviter_after = 2s;
 // Why a node takes a new id if the horizon has passed what its store has acknowledged.
 constexpr auto copy_has_acknowledged = "another process is using a copy of its data directory";
 
+// See decode_last_addresses().
+std::string address_line(core::NodeId id, const membership::Address& address) {
+  return core::to_text(id) + " " + address;
+}
+
 // Whether a merge with `theirs` would give the member another key.
 bool replaces_key_of(const membership::Contact& member, const membership::Roster& theirs) {
   const auto* const there = theirs.find(member.id);
@@ -75,9 +80,12 @@ void Joining::start() {
     if (id != options_.id) neighbours_.on_address(id, member.address);
   }
   for (const auto& [id, address] : decode_last_addresses(last_addresses_)) {
-    if (id == options_.id || !rosters_.committed().contains(id)) continue;
-    links_.recall(id, address);
+    if (id == options_.id) continue;
+    if (rosters_.committed().contains(id)) links_.recall(id, address);
+    if (is_returning() && !rosters_.committed().membership_history().find(id))
+      unlisted_member_.emplace(id, address);
   }
+  if (unlisted_member_) links_.look_at(unlisted_member_->second);
   if (is_joiner() && is_large()) {
     dial_addresses_at_ = clock_.instant() + dial_inviter_after;
   } else {
@@ -133,7 +141,7 @@ void Joining::on_refused(const PeerRefused& refused) {
   const bool is_staying =
       replica_.writer.refusal() != Refusal::leaving && replica_.writer.refusal() != Refusal::left;
   if (refused.is_by_peer && refused.reason == LinkRefusal::absent && is_staying)
-    renew_after_removal();
+    renew_after_removal(refused);
   if (meeting_ && meeting_->request.address == refused.address) {
     end_meeting(false, "no link to " + refused.address + ": " + text_of(refused, is_alone()));
   }
@@ -203,10 +211,24 @@ core::Bytes Joining::last_addresses() const {
   for (const auto id : links_.contact_ids()) {
     if (const auto address = links_.met_at(id);
         !address.empty() && rosters_.committed().contains(id)) {
-      lines.insert(core::to_text(id) + " " + address);
+      lines.insert(address_line(id, address));
     }
   }
+  if (unlisted_member_ && !rosters_.committed().contains(unlisted_member_->first))
+    lines.insert(address_line(unlisted_member_->first, unlisted_member_->second));
   return encode_meta_lines(lines);
+}
+
+// The member may have moved or joined while this node was away, and be the only way back.
+void Joining::save_address_of_refuser(const PeerRefused& refused) {
+  if (!was_dialled(refused)) return;
+  std::set<std::string> lines{address_line(refused.peer, refused.address)};
+  for (const auto& [id, address] : decode_last_addresses(last_addresses_)) {
+    if (id != refused.peer && rosters_.newest().contains(id))
+      lines.insert(address_line(id, address));
+  }
+  last_addresses_ = encode_meta_lines(lines);
+  storage_.records.write_meta(ports::Meta::last_addresses, core::Bytes{last_addresses_});
 }
 
 void Joining::save_last_addresses() {
@@ -719,6 +741,10 @@ void Joining::commit() {
 void Joining::on_committed() {
   const auto now = clock_.instant();
   discovery_.hurry(now);
+  if (unlisted_member_ && !is_returning()) {
+    links_.stop_looking(unlisted_member_->second);
+    unlisted_member_.reset();
+  }
   if (!save_addresses_at_) save_addresses_at_ = now + save_addresses_after;
   // Heartbeats would take some seconds for each step from neighbour to neighbour.
   for (const auto peer : neighbours_.linked()) {

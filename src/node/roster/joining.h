@@ -206,13 +206,16 @@ class Joining {
   void dial_last_addresses();
   core::Bytes last_addresses() const;
   void save_last_addresses();
+  void save_address_of_refuser(const PeerRefused& refused);
+  // The roster still lists the id that a member has reported as removed.
+  bool is_returning() const { return roster().contains(identity_.removed_id); }
 
   // Retires this node's id, and requests a restart when that is durable.
   void renew(const std::string& why);
   // The same, for a store that is older than what the members know of its id.
   void renew_as_copy(const std::string& why);
   // The same, for a node that the members have removed as absent, and will admit on its key.
-  void renew_after_removal();
+  void renew_after_removal(const PeerRefused& refused);
   // Returns false if the id was retired already.
   bool retire_id();
   // Call it before the id is retired.
@@ -246,6 +249,9 @@ class Joining {
   std::map<core::NodeId, core::Instant> whole_roster_due_at_;  // For the next request.
   Discovery discovery_;
   core::Bytes last_addresses_;  // Meta::last_addresses, as last written to the store.
+  // The member that has reported this node's removal, if the old roster has never heard of it. Its
+  // address is dialled until this node has returned.
+  std::optional<std::pair<core::NodeId, membership::Address>> unlisted_member_;
   std::optional<core::Instant> save_addresses_at_;
   std::optional<core::Instant> dial_addresses_at_;
   std::set<core::NodeId> apart_;  // Nodes with a separate membership history.

@@ -101,11 +101,12 @@ void Joining::remember_early_writes() {
     identity_.early_writes = {options_.id, *first, replica_.writer.last_stamp()};
 }
 
-void Joining::renew_after_removal() {
+void Joining::renew_after_removal(const PeerRefused& refused) {
   remember_early_writes();
   if (!retire_id()) return;
   identity_.removed_id = options_.id;
   save_identity();
+  save_address_of_refuser(refused);
   out_.after_synced(RestartProcess{
       options_.name +
           " was removed automatically, and is rejoining under a new id; it keeps its data",
