@@ -141,7 +141,6 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             await_rules(c, ["NEW"], ["n:"], [])
         with checks.case("a member that has missed the new beginning is named"):
             d.start().wait_ready()
-            cluster.wait_linked([a.name, b.name, c.name, d.name])  # Until then, d would not ask for --force (KI-547).
             wait_until(lambda: re.search("trust these voters: .*edge-d", a.cli("doctor").stdout), 30, "doctor names d", 0.5)
             wait_until(lambda: "pass --force" in d.cli(*anew.split()).stderr, 30, "with d, the old voters have a quorum again", 0.2)
             trust(d, anew + " --force")

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdlib>
 
 #include "app/data_dir/identity.h"
@@ -21,6 +22,8 @@ constexpr ports::ListOptions page_of_votes{ports::Want::values, 64, 2 * 1024 * 1
 constexpr std::int64_t attendance_counts_ms = 7LL * 86'400'000;
 constexpr std::size_t objection_bytes_max = 256;
 constexpr std::int64_t proposer_offset_ms_max = 300'000;
+// Covers a handshake with lost packets, also on a node that serves without catching up.
+constexpr std::chrono::seconds first_contact_wait{10};
 
 std::unexpected<core::Error> order_refused(std::string why) {
   return core::fail(core::Errc::refused, std::move(why));
@@ -76,6 +79,21 @@ core::Result<void> check_in_touch(const node::Status& status) {
   return order_refused(
       "this node is not in sync with any member, so it may have missed a decision; to wait until "
       "it is, run: starling check --within 30s");
+}
+
+// After a start, a member is listed as dead until it has been heard.
+core::Result<void> check_quorum_is_lost(const policy::SignedDecision& followed,
+                                        const node::Status& status) {
+  if (status.uptime >= first_contact_wait && !status.is_catching_up()) return {};
+  policy::Keys members;
+  for (const auto& member : status.members) {
+    if (member.is_in_roster) members.insert(member.key);
+  }
+  if (!policy::has_quorum(members, followed.voters)) return {};
+  return order_refused(
+      fmt::format("this node has just started, and cannot tell yet whether the voters of {} are "
+                  "alive; try again in a few seconds, or when it has caught up",
+                  followed.title()));
 }
 
 }
@@ -318,9 +336,10 @@ core::Result<void> VoteJob::check_trust(const policy::SignedDecision& next, bool
     }
   }
   if (is_forced || !followed || next.hash == followed->hash ||
-      policy::has_persons(next.signers(), followed->voters) ||
-      !policy::has_quorum(alive(), followed->voters))
+      policy::has_persons(next.signers(), followed->voters))
     return {};
+  if (!policy::has_quorum(alive(), followed->voters))
+    return check_quorum_is_lost(*followed, around_.status);
   return order_refused(
       fmt::format("the voters of {} are alive and have not approved {}. Check with them first, "
                   "because any member can create such a decision; to trust it anyway, pass --force",
