@@ -121,6 +121,8 @@ inline constexpr std::size_t large_uploads_bytes_max = 32 * 1024 * 1024;
 inline constexpr std::size_t changed_rows_bytes_max = 4 * 1024 * 1024;
 // Beyond this many keys, too.
 inline constexpr std::size_t queued_comparisons_max = 256;
+// How often a prefix that has left the scope is listed, up to its first live key, to notice expiry.
+inline constexpr auto retired_listing_pause = 60s;
 // One request of a comparison covers this much, and has a digest of 8 bytes for each bucket.
 inline constexpr std::size_t page_rows = 1024;
 inline constexpr std::size_t page_bytes = 512 * 1024;

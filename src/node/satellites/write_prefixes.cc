@@ -67,10 +67,19 @@ void WritePrefixes::on_scope_changed() {
 
 // An image that is copied to other hosts leaves an empty prefix on each.
 void WritePrefixes::review_retired() {
+  // Keys expire without a write. A clock that may still go back must not get them erased.
+  const bool is_due = clock_.is_confirmed() && clock_.instant() >= list_retired_at_;
+  if (is_due) list_retired_at_ = clock_.instant() + satellite::limits::retired_listing_pause;
   for (auto& [prefix, content] : retired_) {
     if (content == Content::none) return erase(auto{prefix});
-    if (content != Content::unknown || !storage_.is_loaded()) continue;
-    content = Content::being_listed;
+    if (!storage_.is_loaded()) continue;
+    if (content == Content::unknown) {
+      content = Content::being_listed;
+    } else if (content == Content::some && is_due) {
+      content = Content::being_listed_again;
+    } else {
+      continue;
+    }
     list_retired(prefix, core::range_beginning(prefix));
   }
 }
@@ -78,7 +87,9 @@ void WritePrefixes::review_retired() {
 void WritePrefixes::list_retired(const core::Bytes& prefix, core::Range rest) {
   calls_.scan(std::move(rest), satellite::limits::page_rows, [this, prefix](auto scanned) {
     const auto found = retired_.find(prefix);
-    if (found == retired_.end() || found->second != Content::being_listed) return;
+    if (found == retired_.end()) return;
+    if (found->second != Content::being_listed && found->second != Content::being_listed_again)
+      return;
     if (scanned && scanned->live.empty() && !scanned->rest.is_empty())
       return list_retired(prefix, scanned->rest);
     found->second = scanned && scanned->live.empty() ? Content::none : Content::some;
@@ -461,7 +472,8 @@ void WritePrefixes::report(UploadStatus& status) const {
   if (link_ && !is_granted() && !in_scope_.empty()) status.note(not_granted);
   const auto end_of_key = core::encode_key("").substr(1);
   for (const auto& [prefix, content] : retired_) {
-    if (content == Content::some) status.note(retired, prefix + end_of_key);
+    if (content == Content::some || content == Content::being_listed_again)
+      status.note(retired, prefix + end_of_key);
   }
   if (rows_.prefixes.empty()) return;
   if (rows_.ownership == Ownership::old_copy) status.note(old_copy);

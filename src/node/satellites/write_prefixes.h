@@ -123,8 +123,8 @@ class WritePrefixes {
     std::vector<Sent> sent{};
     bool is_void = false;  // Its rows are no longer among the changed ones.
   };
-  // Whether a retired prefix has keys.
-  enum class Content : std::uint8_t { unknown, being_listed, some, none };
+  // Whether a retired prefix has keys. While it is listed again, it counts as having some.
+  enum class Content : std::uint8_t { unknown, being_listed, some, being_listed_again, none };
 
   bool is_in_scope(const core::Bytes& prefix) const { return in_scope_.contains(prefix); }
   bool has_all_prefixes() const;
@@ -165,6 +165,7 @@ class WritePrefixes {
   std::set<core::Bytes> in_scope_;
   std::set<core::Bytes> loading_;  // In the scope, but not in `rows_.prefixes`.
   std::map<core::Bytes, Content> retired_;
+  core::Instant list_retired_at_{};
   std::optional<Link> link_;
   core::Hlc resumed_at_;  // The upstream's time, at the last link.
 
