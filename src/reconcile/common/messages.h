@@ -202,7 +202,7 @@ struct Descend {
 struct DescendReply {
   SessionId session{};
   std::uint32_t request = 0;
-  bool gone = false;  // The responder no longer keeps the cut; nothing else is set.
+  bool gone = false;  // The responder has no cut at which to answer; nothing else is set.
   // Pieces that differ, one level deeper. Equal pieces are left out.
   std::vector<Division> divisions{};
   std::vector<ItemList> lists{};  // Pieces that differ and are leaves here, and `to_list`.

@@ -65,6 +65,8 @@ class Descent {
 
   std::size_t in_flight() const { return questions_.size(); }
   bool has_pieces() const { return !to_cut_.empty() || !to_list_.empty(); }
+  // Whether take_question() has something to ask.
+  bool has_question(bool may_list) const { return may_list ? has_pieces() : !to_cut_.empty(); }
   bool is_done() const { return !has_pieces() && questions_.empty(); }
   std::uint64_t rounds() const { return rounds_; }
 

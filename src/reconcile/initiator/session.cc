@@ -269,6 +269,10 @@ core::Result<void> Session::begin(const ProbeReply& reply) {
 
 void Session::on_no_such_cut(const ProbeReply& reply, core::Instant now, Effects& effects) {
   const auto next = state_;
+  // The probe may have waited behind our own questions and records, which have left by now.
+  const bool is_within_walk = next == State::probing && method_ != Method::none;
+  if (is_within_walk && reply.verdict == Verdict::gone && now >= probed_at_ + cut_timeout)
+    return look_again(next, now, effects);
   peers_newest_ = reply.newest_cut;
   if (now >= wait_ends_at_) {
     end(Outcome::refused, text_of(reply.verdict), SendAbort::yes, now, effects);

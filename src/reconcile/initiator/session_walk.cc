@@ -295,7 +295,9 @@ void Session::pump(core::Instant now, Effects& effects) {
   if (key_lookup_ && !has_enough_waiting()) {
     key_lookup_->ask(effects, std::bind_front(&Session::on_searched, this));
   }
-  if (state_ == State::walking && descent_.has_pieces() && !context_.index.is_kept(basis_.cut)) {
+  // While the listing pauses, each new cut would cost a probe and expire unused.
+  const bool needs_cut = state_ == State::walking && descent_.has_question(may_list());
+  if (needs_cut && !context_.index.is_kept(basis_.cut)) {
     look_again(State::probing, now, effects);
   }
   if (state_ == State::finished) return;

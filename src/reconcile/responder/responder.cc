@@ -310,8 +310,8 @@ core::Result<void> Responder::on_message(core::NodeId from, Message message, cor
     return fail(Errc::over_limit, "more open questions than the credit allows");
   }
   core::Result<void> good = fail(Errc::unexpected, "an answer instead of a question");
-  if (const auto* descend = std::get_if<Descend>(&message)) {
-    good = on(*asker, *descend, now, effects);
+  if (auto* descend = std::get_if<Descend>(&message)) {
+    good = on(*asker, std::move(*descend), now, effects);
   } else if (auto* pull = std::get_if<Pull>(&message)) {
     good = on(*asker, std::move(*pull), now, effects);
   } else if (auto* push = std::get_if<Push>(&message)) {
@@ -327,9 +327,12 @@ core::Result<void> Responder::on_message(core::NodeId from, Message message, cor
   return good;
 }
 
-core::Result<void> Responder::on(const PeerSession& asker, const Descend& descend,
-                                 core::Instant now, Effects& effects) {
+core::Result<void> Responder::on(const PeerSession& asker, Descend descend, core::Instant now,
+                                 Effects& effects) {
   STARLING_TRY(ListJob::check(descend));
+  // On a slow link every question may outlast its cut. At a later cut of ours some more keys
+  // differ, which does no harm to a repair.
+  if (descend.basis.cut < index_.oldest_cut()) descend.basis.cut = index_.newest_cut();
   if (!index_.is_kept(descend.basis.cut)) {
     effects.push_back(
         Send{asker.peer,

@@ -123,7 +123,7 @@ class Responder {
   void remove(core::NodeId peer, SessionId session);
   std::size_t jobs_of(core::NodeId peer, SessionId session) const;
 
-  core::Result<void> on(const PeerSession& asker, const Descend& descend, core::Instant now,
+  core::Result<void> on(const PeerSession& asker, Descend descend, core::Instant now,
                         Effects& effects);
   core::Result<void> on(const PeerSession& asker, Pull pull, core::Instant now, Effects& effects);
   core::Result<void> on(PeerSession& asker, Push push, Effects& effects);
