@@ -20,14 +20,15 @@ import threading
 import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
-from checks import Checks, equal  # noqa: E402
+from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from node import PEER_PORT  # noqa: E402
-from timing import timed  # noqa: E402
+from timing import stretched, timed  # noqa: E402
 
 ADDRESS = "127.0.0.200"  # Of the stranger. Each host gets few handshakes, so the many connections come from the next one.
 NEXT_ADDRESS = "127.0.0.201"
 HIDDEN = (b"pwned!", b"evil.example")  # Its words; as long as the parts of a greeting that they replace.
+REFUSAL = f"no link to {ADDRESS}: its key"
 CONNECTIONS_PER_SECOND = 1000
 PROCESSORS = sorted(os.sched_getaffinity(0))
 checks = Checks()
@@ -78,11 +79,22 @@ class Stranger:
         self.udp.bind((ADDRESS, 0))
         self.wire = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_UDP)
         self.wire.settimeout(0.1)
-        self.begun, self.connections = time.monotonic(), 0
+        self.begun, self.connections = None, 0
+
+    def introduce(self):
+        """Talks to a member until that has refused its key. Few of the random conversations get so far."""
+        def is_refused(node):
+            self.converse(node, lambda greeting: [greeting.replace(b"edge-a", HIDDEN[0])] * 2)
+            return REFUSAL in node.log()
+
+        wait_until(lambda: is_refused(self.nodes[0]), 30, "a refusal")
 
     def greet(self):
-        """One conversation: reads the greeting of a member and answers with one that it made of it."""
-        node = self.chance.choice(self.nodes)
+        self.converse(self.chance.choice(self.nodes),
+                      lambda greeting: [self.answer(greeting) for _ in range(self.chance.choice((1, 1, 20)))])
+
+    def converse(self, node, answers_to):
+        """Reads the greeting of a member, and answers with those that it has made of it."""
         process = subprocess.Popen(
             ["openssl", "s_client", "-connect", node.peer_address, "-bind", ADDRESS, "-quiet", "-ign_eof",
              "-groups", "X25519MLKEM768", "-enable_server_rpk", "-enable_client_rpk", "-cert", self.certificate, "-key", self.key],
@@ -90,8 +102,7 @@ class Stranger:
         try:
             if greeting := self.read_frame(process.stdout):
                 self.greetings[node.name] = greeting
-                for _ in range(self.chance.choice((1, 1, 20))):
-                    answer = self.answer(greeting)
+                for answer in answers_to(greeting):
                     process.stdin.write(struct.pack("<I", len(answer)) + answer)
                 select.select([process.stdout], [], [], 1)  # A refusal, or the end.
         except BrokenPipeError:
@@ -149,6 +160,7 @@ class Stranger:
 
     def connect(self):
         """Many connections, some with a few bytes. They stay open as long as the members let them."""
+        self.begun = self.begun or time.monotonic()
         due = (time.monotonic() - self.begun) * CONNECTIONS_PER_SECOND
         while self.connections < due:
             self.connections += 1
@@ -166,10 +178,12 @@ class Stranger:
 
 def attack(folder, nodes, orders):
     """The process of the stranger. Ends when it gets an order."""
+    stranger = Stranger(folder, nodes)
+    stranger.introduce()
+    orders.send("begun")
     os.nice(15)
     if is_long:
         os.sched_setaffinity(0, PROCESSORS[-1:])
-    stranger = Stranger(folder, nodes)
     steps = {"conversations": stranger.greet, "packets seen": stranger.listen, "times 20 datagrams": stranger.send_datagrams,
              "rounds of connections": stranger.connect}
     works = {name: Work(step) for name, step in steps.items()}
@@ -223,6 +237,7 @@ def besieged(cluster, folder):
     orders, theirs = multiprocessing.Pipe()
     stranger = multiprocessing.get_context("fork").Process(target=attack, args=(folder, cluster.nodes, theirs), daemon=False)
     stranger.start()
+    assert orders.poll(stretched(60)) and orders.recv() == "begun", "the stranger has not been refused"
     with checks.case("a member that restarts during the attack is linked to all others within 15 s"):
         restarted.kill()
         restarted.start().wait_ready()
@@ -260,7 +275,7 @@ def besieged(cluster, folder):
             text = shown(node)
             for words in HIDDEN:
                 assert words.decode() not in text, next(line for line in text.splitlines() if words.decode() in line)
-        wait_until(lambda: any(f"no link to {ADDRESS}: its key" in node.log() for node in cluster.nodes), 5, "a line about it")
+        contains(shown(cluster.nodes[0]), REFUSAL)
     with checks.case("the members are equal"):
         cluster.wait_equal()
 
