@@ -208,6 +208,32 @@ TEST_CASE("a flush on a full disk stops writes, which continue when there is spa
   for (std::uint64_t i = 1; i <= written + 1; ++i) CHECK(faulty.has(i));
 }
 
+TEST_CASE("a write that waits for a compaction goes on after that has found the disk full") {
+  Faulty faulty;
+  std::latch may_compact{1};  // Keeps the only thread for compactions busy.
+  faulty.disk.env()->Schedule([](void* latch) { static_cast<std::latch*>(latch)->wait(); },
+                              &may_compact, rocksdb::Env::LOW);
+  std::atomic<std::uint64_t> written = 0;
+  core::Result<void> outcome;
+  std::jthread writer{[&](const std::stop_token& stop) {
+    for (; outcome && !stop.stop_requested(); ++written)
+      outcome = faulty.store->write_blocking(Faulty::batch(written + 1, 2000));
+  }};
+  // Nothing outside the store can see that RocksDB has stopped a write.
+  for (std::uint64_t seen = 0; written == 0 || written != seen;) {
+    seen = written;
+    std::this_thread::sleep_for(std::chrono::milliseconds{300});
+  }
+  faulty.fill(".sst");
+  may_compact.count_down();
+  while (!faulty.store->measure_disk().is_out_of_space) std::this_thread::yield();
+  writer.request_stop();
+  faulty.heal();
+  writer.join();
+  REQUIRE_MESSAGE(outcome.has_value(), (outcome ? "" : outcome.error().detail));
+  CHECK(faulty.has(written));
+}
+
 TEST_CASE("after background work has found the disk full, the store goes on without a write") {
   Faulty faulty;
   auto replacing = Faulty::batch(1);
