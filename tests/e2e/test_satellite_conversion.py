@@ -82,6 +82,11 @@ with Cluster(count=3) as cluster:
         equal(found_on(shop, erased[shop.name]), set(erased[shop.name]))
         contains(refusal_of(shop, office.satellite_invitation("shops")), "starling cluster leave")
 
+    with checks.case("a host that would refuse all writes as a satellite is refused"):
+        shop.stop()
+        shop.start(resp__ack="2").wait_ready()
+        contains(refusal_of(shop, office.satellite_invitation("shops")), 'ack = "durable"')
+
     with checks.case("a host that has a join token is refused"):
         shop.stop()
         shop.start(peers__token=token).wait_ready()
@@ -187,4 +192,16 @@ with Cluster(count=3) as cluster:
         wait_until(lambda: shop.cli("check").returncode == 0, 120, lambda: shop.cli("check").stdout, 1)
         cluster.wait_equal([office.name, till.name])
         equal([node.redis("GET", "stock:s18:tea") for node in cluster.nodes], [b"7"] * 3)
+
+    with checks.case("an invitation needs confirmation if its write prefix has keys that a satellite cannot hold"):
+        for command in (("HSET", "stock:s19:plain", "f", 1), ("EXPIRE", "stock:s19:plain", 100_000), ("RPUSH", "stock:s190:list", "x")):
+            office.redis(*command)
+        office.satellite_invitation("shops", "--name", "s19")
+        for command in (("RPUSH", "stock:s19:list", "x"), ("XADD", "stock:s19:stream", "*", "n", 1), ("HSET", "stock:s19:hash", "f", 1),
+                        ("HEXPIRE", "stock:s19:hash", 100_000, "FIELDS", 1, "f")):
+            office.redis(*command)
+        done = office.cli("satellites", "invite", "shops", "--name", "s19")
+        equal((done.returncode, done.stdout), (2, ""))
+        contains(done.stderr, "stock:s19:list", "stock:s19:stream", "stock:s19:hash", "--yes")
+        office.satellite_invitation("shops", "--name", "s19", "--yes")
 checks.end()
