@@ -246,6 +246,14 @@ bool UpstreamService::may_be_forgotten() const {
 
 core::Result<void> UpstreamService::check_may_enrol() const {
   if (parts_.node.mirror() != nullptr) return {};
+  const auto& resp = parts_.settings.resp;
+  const bool needs_second = resp.ack == node::Ack::two_hosts || resp.ack == node::Ack::two_sites;
+  if (needs_second && !resp.answers_alone) {
+    return core::fail(core::Errc::refused,
+                      "this node cannot become a satellite, because its setting ack requires a "
+                      "second host, so it would refuse all writes. Set ack = \"durable\", and "
+                      "restart it");
+  }
   return parts_.check_may_become_satellite();
 }
 

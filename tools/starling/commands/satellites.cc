@@ -7,12 +7,15 @@
 #include <algorithm>
 #include <chrono>
 #include <iterator>
+#include <ranges>
+#include <set>
 #include <thread>
 
 #include "text/units.h"
 #include "text/words.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
+#include "tools/starling/client/element_reader.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/satellite_view.h"
@@ -42,6 +45,7 @@ struct InviteSatellite {
   std::string valid{};  // As typed.
   bool lists = false;
   std::optional<std::string> revoked{};  // An id, or a whole invitation.
+  bool has_yes = false;
 };
 
 struct ChangeSatellite {
@@ -58,6 +62,8 @@ struct AwaitSatellites {
 };
 
 constexpr Milliseconds satellite_poll{200};
+// The first part of each is in memory, which has up to 1 MiB.
+constexpr std::size_t hashes_per_read = 16;
 constexpr auto usual_keep = "7d";
 constexpr auto usual_rate = "256MiB";
 
@@ -222,6 +228,75 @@ Outcome<Exit> list_satellite_invitations(Context context) {
   return Exit::yes;
 }
 
+std::string prefix_for_name(std::string prefix, const std::string& name) {
+  constexpr std::string_view placeholder = "{name}";
+  for (auto at = prefix.find(placeholder); at != std::string::npos;
+       at = prefix.find(placeholder, at + name.size())) {
+    prefix.replace(at, placeholder.size(), name);
+  }
+  return prefix;
+}
+
+// Adds the lists, the streams, and the hashes with field TTLs under this prefix to `found`.
+Outcome<void> find_unsupported_keys(Client& client, const std::string& prefix,
+                                    std::set<std::string>& found) {
+  const auto add_all = [&](std::vector<std::string> keys) -> Outcome<void> {
+    found.insert(keys.begin(), keys.end());
+    return {};
+  };
+  STARLING_TRY(scan_keys(client, prefix, add_all, &list_type));
+  STARLING_TRY(scan_keys(client, prefix, add_all, &stream_type));
+
+  const auto on_part = [&](KeyPart part) -> Outcome<void> {
+    const auto has_ttl = [](const Element& field) { return field.ttl.has_value(); };
+    if (std::ranges::any_of(part.elements, has_ttl)) found.insert(part.key);
+    return {};
+  };
+  const auto on_miss = [](const std::string&, const std::string&) -> Outcome<void> { return {}; };
+  ElementReader reader{client, TtlForm::absolute};
+  const auto read_hashes = [&](std::vector<std::string> keys) -> Outcome<void> {
+    for (const auto some : keys | std::views::chunk(hashes_per_read)) {
+      std::vector<KeyPart> hashes;
+      for (const auto& key : some) hashes.push_back({key, &hash_type});
+      STARLING_TRY(reader.read(std::move(hashes), {on_part, on_miss}));
+    }
+    return {};
+  };
+  return scan_keys(client, prefix, read_hashes, &hash_type);
+}
+
+// The keys under the write prefixes of the invited name that a satellite cannot hold as they are.
+Outcome<SatelliteWords> unsupported_keys(const InviteSatellite& command, Access access) {
+  const auto list = STARLING_TRY(call<api::ScopeList>(access, satellites_request({"SCOPES"})));
+  std::set<std::string> found;
+  for (const auto& scope : list.scopes) {
+    if (scope.name != command.scope || scope.write.empty()) continue;
+    access.database = scope.db;
+    auto client = STARLING_TRY(Client::connect(access));
+    for (const auto& one : scope.write) {
+      const auto prefix = prefix_for_name(one.prefix.value_or(""), *command.name);
+      STARLING_TRY(find_unsupported_keys(client, prefix, found));
+    }
+  }
+  return SatelliteWords(found.begin(), found.end());
+}
+
+// Once the host is admitted, clients of members can no longer change these keys.
+Outcome<bool> may_hand_over_prefixes(const InviteSatellite& command, Context context) {
+  if (!command.name) return true;
+  const auto keys = unsupported_keys(command, context.access);
+  // Errors are left to the invitation itself to report.
+  if (!keys || keys->empty()) return true;
+  context.output.note(fmt::format(
+      "A satellite cannot hold lists, streams or field TTLs under its write prefixes: {}\n"
+      "Rename or delete these keys first. Otherwise the fields lose their TTLs, and the lists and "
+      "streams stay on the members, whose clients can no longer delete them.",
+      some_names(*keys)));
+  return agreed(command.has_yes, "Invite the host anyway?",
+                fmt::format("starling satellites invite {} --name {}", shell_word(command.scope),
+                            shell_word(*command.name)));
+}
+
 Outcome<Exit> invite_satellite(const InviteSatellite& command, Context context) {
   if (command.lists) return list_satellite_invitations(context);
   if (command.revoked) {
@@ -241,6 +316,8 @@ Outcome<Exit> invite_satellite(const InviteSatellite& command, Context context) 
   } else {
     return failure("--valid: expected a time such as 30m, 12h or 7d, up to 3650d, or forever");
   }
+  const auto is_meant = STARLING_TRY(may_hand_over_prefixes(command, context));
+  if (!is_meant) return Exit::no;
   restrict_output_file();
   const auto reply = STARLING_TRY(ask(context.access, words));
   const Json result{{"type", "satellite-invite"}, {"invitation", reply.text}};
@@ -478,6 +555,7 @@ scope. Expelling a member, or restoring the cluster from a backup, revokes all i
                                                                                 "--valid"};
   command.add("--revoke ID", options.revoked, "Revoke an invitation, given by its id or in full")
       .excludes = {"SCOPE", "--name", "--valid", "--list"};
+  command.add("--yes", options.has_yes, "Do not ask about keys that the satellite cannot hold");
   return command;
 }
 
