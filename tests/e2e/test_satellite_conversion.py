@@ -136,6 +136,15 @@ with Cluster(count=3) as cluster:
         assert not is_warned(office)
         office.set_scope("shops", ["price:"])
 
+    with checks.case("leave warns if it cannot tell which member is the upstream of satellites that are away"):
+        office.set_scope("kiosks", ["price:"])
+        kiosk = cluster.add("kiosk").start().wait_ready()
+        kiosk.cli("join", office.satellite_invitation("kiosks"), check=True)
+        kiosk.stop()
+        office.cli("satellites", "scopes", "set", "kiosks", "--read", "price:", "--local-db", 1, "--upstream", "office.test:7381",
+                   "--yes", check=True)
+        wait_until(lambda: "may be the only upstream of scope kiosks" in office.cli("cluster", "leave").stderr, 30, "the warning", 0.2)
+
     with checks.case("a member that has left converts by its setting, despite crashes, and then serves without an upstream"):
         cluster.wait_equal([office.name, till.name])
         till.cli("cluster", "leave", "--yes", check=True)

@@ -133,6 +133,12 @@ TEST_CASE("each problem that the upstream cannot diagnose, and each shortfall, h
   CHECK_FALSE(advice.contains(""));
 }
 
+TEST_CASE("a satellite whose upstream may have left the cluster is told how to use another") {
+  auto from = offline(ConnectionFailure::Kind::dropped);
+  from.node.satellite->problem = satellite::LinkProblem::not_ready;
+  CHECK(about("upstream", from).fix.contains("[peers] upstream"));
+}
+
 TEST_CASE("the reports that anyone may read name no prefixes") {
   auto from = in_sync();
   from.node.satellite->loading = {"to:s17:"};
