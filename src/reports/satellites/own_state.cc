@@ -53,6 +53,13 @@ Remedy remedy_for(satellite::Refusal refusal) {
 // A member's own `doctor` knows why it declines.
 Remedy remedy_for(satellite::LinkProblem problem) {
   using enum satellite::LinkProblem;
+  // A member that has left declines in the same way as one that is starting.
+  if (problem == not_ready) {
+    return {
+        fmt::format("{}. If it has left its cluster, set [peers] upstream here to another member, "
+                    "and restart starlingd",
+                    wait_for_member)};
+  }
   if (problem == older_scope)
     return {"wait; if this lasts, run starling satellites scopes set on a member again"};
   if (problem == own_keys) {

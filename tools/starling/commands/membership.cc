@@ -72,6 +72,15 @@ bool is_known_upstream(const Member& member, const api::ListedScope& scope,
   });
 }
 
+// Such an address may lead to any member.
+bool has_unknown_upstream(const api::ListedScope& scope, const Roster& roster) {
+  return std::ranges::any_of(scope.upstreams, [&](const std::string& address) {
+    return std::ranges::none_of(roster.members, [&](const Member& member) {
+      return member.in_roster && member.address == address;
+    });
+  });
+}
+
 // A node of release 0.4 refuses these requests.
 void warn_if_last_upstream(Context context, Client& client, const Roster& roster,
                            const Member& self) {
@@ -80,15 +89,18 @@ void warn_if_last_upstream(Context context, Client& client, const Roster& roster
   const auto list = call<api::SatelliteList>(client, {"STARLING", "SATELLITES", "LIST"});
   if (!list) return;
   for (const auto& scope : scopes->scopes) {
-    if (scope.satellites == 0 || !is_known_upstream(self, scope, *list)) continue;
+    if (scope.satellites == 0) continue;
+    const bool is_known = is_known_upstream(self, scope, *list);
+    if (!is_known && !has_unknown_upstream(scope, roster)) continue;
     const auto can_take_over = [&](const Member& member) {
       return !member.self && member.is_alive() && is_known_upstream(member, scope, *list);
     };
     if (std::ranges::any_of(roster.members, can_take_over)) continue;
     context.output.note(fmt::format(
-        "warning: this node seems to be the only upstream of scope {} that is running. Without "
-        "it, {} would be cut off; see \"Remove a running host\" in the manual",
-        escaped(scope.name), plural(scope.satellites, "satellite", "satellites")));
+        "warning: this node {} be the only upstream of scope {} that is running. Without it, {} "
+        "{} be cut off; see \"Remove a running host\" in the manual",
+        is_known ? "seems to" : "may", escaped(scope.name),
+        plural(scope.satellites, "satellite", "satellites"), is_known ? "would" : "could"));
   }
 }
 
