@@ -255,4 +255,23 @@ with Cluster(count=1) as cluster, checks.case("on the head-office page, prices f
     equal((len(ids_from("s17")), office.redis("HGET", "stock:s17:shelf", "4711")), (1, b"10"))
     output(other.start().wait_ready(), 0, "join", office.satellite_invitation("shops", "--name", "s18"))
     equal(other.redis("KEYS", "*"), [b"price:4711"])
+
+with Cluster(count=1) as cluster, checks.case("a disk that is moved to another host does not upload its backlog under that host's name"):
+    office, shop = cluster.nodes[0], cluster.add("shop")
+    checks.nodes = [office, shop]
+    office.set_scope("shops", ["price:"], more=("--send", "orders"))
+    shared = office.satellite_invitation("shops")
+    shop.start(peers__join=shared, host_id="old").wait_satellite()
+    with office_down():
+        waiting = order(shop)
+        shop.stop()
+    shop.write_config(peers__join=shared, host_id="new", name="spare")
+    for _ in range(2):  # Only the first start sees the move.
+        shop.stop()
+        shop.start().wait_ready()
+        contains(output(shop, 1, "doctor"), "not enrolled", "--keep-data")
+    output(office, 0, "satellites", "remove", "shop", "--yes")
+    output(shop, 0, "join", "--keep-data", office.satellite_invitation("shops", "--name", "shop"))
+    output(shop, 0, "check")
+    equal((ids_from("shop"), ids_from("spare")), ([waiting], []))
 checks.end()
