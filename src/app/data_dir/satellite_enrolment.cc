@@ -8,6 +8,7 @@
 #include "app/data_dir/host_check.h"
 #include "app/data_dir/identity.h"
 #include "core/little_endian.h"
+#include "crdt/key_metadata.h"
 #include "identity/satellite_invitation.h"
 #include "satellite/saved_state.h"
 #include "satellite/upload_state.h"
@@ -18,7 +19,7 @@
 namespace starling::app {
 namespace {
 
-constexpr std::size_t enrolment_fields = 8;
+constexpr std::size_t enrolment_fields = 8;  // Any further ones are optional.
 
 std::filesystem::path enrolment_path(const std::string& data_dir) {
   return std::filesystem::path{data_dir} / "satellite";
@@ -33,6 +34,7 @@ core::Result<SatelliteEnrolment> decode_enrolment(core::BytesView bytes) {
                                .spare_address = fields[5],
                                .is_new = !fields[6].empty(),
                                .keeps_data = fields[6] == "keep"};
+  enrolment.has_foreign_backlog = fields.size() > 8 && !fields[8].empty();
   if (!fields[0].empty())
     enrolment.next_key = STARLING_TRY(identity::NodeKey::from_stored(fields[0]));
   if (!fields[1].empty()) enrolment.key = STARLING_TRY(identity::NodeKey::from_stored(fields[1]));
@@ -90,6 +92,19 @@ core::Result<store::StorePart> part_to_keep(const ports::Store& store, Past past
 core::Result<satellite::UploadState> read_uploads(const ports::Store& store) {
   const auto stored = STARLING_TRY(store.read_meta(ports::Meta::uploads));
   return satellite::UploadState::decode(stored.value_or(""));
+}
+
+// Deliveries are saved with a delay, so those of the last seconds may count as undelivered.
+core::Result<bool> has_undelivered_entries(const ports::Store& store) {
+  const auto uploads = STARLING_TRY(read_uploads(store));
+  for (const auto& [key, deliveries] : uploads.streams) {
+    const auto stored = STARLING_TRY(store.fetch(core::metadata_key(key), ports::Want::values));
+    if (stored.presence == ports::Presence::absent) continue;
+    if (stored.presence != ports::Presence::found) return true;
+    const auto stream = crdt::KeyMetadata::decode(stored.record.value).stream;
+    if (stream.shown > 0 && stream.last_id > deliveries.position().id) return true;
+  }
+  return false;
 }
 
 // The new enrolment may be for another scope or cluster, whose stamps say nothing about the old.
@@ -155,7 +170,8 @@ core::Result<void> write_enrolment(const std::string& data_dir,
            !enrolment.is_new      ? ""
            : enrolment.keeps_data ? "keep"
                                   : "new",
-           core::little_endian(enrolment.configured)}));
+           core::little_endian(enrolment.configured),
+           enrolment.has_foreign_backlog ? "backlog" : ""}));
 }
 
 void discard_enrolment(const std::string& data_dir) {
@@ -232,16 +248,16 @@ core::Result<bool> prepare_satellite(ports::Store& store, const config::Settings
   STARLING_TRY(check_host(data_dir, settings.host_id, [&](const Move& move) -> core::Result<void> {
     if (!is_on_other_host(move, enrolment, settings)) return {};
     enrolment.next_key.reset();
-    if (enrolment.key) {
-      const auto* const outcome =
-          has_invitation ? ", so this host is enrolling as a new satellite"
-                         : ", but [peers] join has no invitation, so this host keeps its name. If "
-                           "the original is still running, one of the two will be refused";
-      notice({core::Severity::warning, "identity", move.evidence + outcome});
-    }
     if (enrolment.key && has_invitation) {
       enrolment.key.reset();
       enrolment.answer->secret.clear();
+      enrolment.has_foreign_backlog = STARLING_TRY(has_undelivered_entries(store));
+      notice({core::Severity::warning, "identity",
+              move.evidence + ", so this host has to enrol as a new satellite"});
+    } else if (enrolment.key) {
+      notice({core::Severity::warning, "identity",
+              move.evidence + ", but [peers] join has no invitation, so this host keeps its name. "
+                              "If the original is still running, one of the two will be refused"});
     }
     enrolment.host_name = settings.name;
     return write_enrolment(data_dir, enrolment);

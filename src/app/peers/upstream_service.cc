@@ -267,6 +267,15 @@ void UpstreamService::enrol_configured() {
   attempt_.reset();
   const auto invitation = configured_invitation();
   if (!invitation) return;
+  if (enrolment_.has_foreign_backlog && enrolment_.answer) {
+    return parts_.notice(
+        {core::Severity::alarm, "upstream",
+         fmt::format("[peers] join is ignored, because this disk has undelivered entries of the "
+                     "satellite {0}. If this host replaces it, run starling satellites remove {0} "
+                     "and starling satellites invite {1} --name {0} on a member, and starling join "
+                     "--keep-data INVITATION here. Otherwise, empty the data directory",
+                     enrolment_.answer->grant.name, enrolment_.answer->grant.scope.name)});
+  }
   // A satellite must not go back to the invitation that `starling join` has replaced.
   const auto id = invitation->id();
   if (enrolment_.key && (id == enrolment_.invitation || id == enrolment_.configured)) return;

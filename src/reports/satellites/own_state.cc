@@ -97,7 +97,7 @@ Remedy remedy_for(const ConnectionStatus& connection, const MirrorStatus& mirror
 std::string why_offline(const ConnectionStatus& connection) {
   const auto& failure = connection.failure;
   if (connection.state == ConnectionStatus::State::no_invitation)
-    return "this satellite is not enrolled, and has no invitation";
+    return "this satellite is not enrolled, and has no invitation that it may use";
   if (failure.kind == ConnectionFailure::Kind::none)
     return "it is connecting to " + text::join(connection.addresses);
   const bool is_named = failure.detail.contains(failure.address);
