@@ -147,6 +147,19 @@ TEST_CASE_FIXTURE(TwoRemovals, "a host that has returned can forget absent ids, 
   CHECK(merge().membership_history == shop.membership_history);
 }
 
+TEST_CASE_FIXTURE(TwoRemovals, "a member keeps its removals when it meets an outdated host") {
+  remove_in_shop(RemovalReason::forgotten);
+  shop.membership_history.forget(bob, {10});
+  CHECK(merge().membership_history.is_unseen({{30}, dan}));
+
+  // Now it has long been admitted, and the office has missed that. Dan's write may be deleted.
+  shop.membership_history.add({.id = cat, .since = {70}});
+  shop.horizon = shop.reach = Hlc{80};
+  const auto met = merge();
+  CHECK(met.membership_history.removal_reason(dan) == RemovalReason::forgotten);
+  CHECK_FALSE(met.membership_history.is_unseen({{30}, dan}));
+}
+
 TEST_CASE("in one history, a member unknown to the other side counts from that side's reach on") {
   auto left = standing(ann, {ann, bob}, {50});
   auto right = standing(bob, {ann, bob}, {80});
