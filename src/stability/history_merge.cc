@@ -41,6 +41,10 @@ bool is_returning(const Position& node, const Position& other) {
 // its removals count like those of any member.
 bool awaits_readmission(const Position& node, const Position& other) {
   if (!is_returning(node, other)) return false;
+  // It may have returned long ago, and an operator has forgotten its former id since. Then `other`
+  // is the one that was away, and would call writes unseen that the members have deleted.
+  const auto former = known_former(node.self, node, other)->id;
+  if (node.membership_history.is_forgotten(former) && node.reach > other.reach) return false;
   const auto* const admitted = other.membership_history.find(node.self);
   return admitted == nullptr || node.membership_history.find(node.self)->since < admitted->since;
 }
