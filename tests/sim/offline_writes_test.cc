@@ -321,6 +321,49 @@ TEST_CASE("the writes and deletes of a host that was retired at an absent site a
   CHECK(fleet.host(office).node().roster().return_key(retired_id).empty());
 }
 
+TEST_CASE("a host that has replaced another at an absent site is invited with all writes") {
+  constexpr std::size_t retired = 3, till = 4;
+  Fleet fleet{{.hosts = 5, .forget_after = 60s}};
+  fleet.found(4);
+  fleet.run_for(20s);
+  fleet.write(office, 1);
+  fleet.write(office, 2);
+  fleet.run_for(10s);
+
+  fleet.split(retired);
+  fleet.run_for(30s);
+  fleet.invite(till, retired);
+  fleet.run_for(2min);
+  fleet.erase(retired, 1);
+  fleet.write(retired, 3);
+  fleet.run_for(10s);
+  const auto retired_id = fleet.host(retired).id();
+  fleet.deliver(retired, node::LocalLeave{fleet.reply_to(retired), 60s});
+  const auto is_removed = [&] { return !fleet.host(till).node().roster().contains(retired_id); };
+  REQUIRE(fleet.run_until(is_removed, 1min));
+  fleet.kill(retired);
+  fleet.erase(till, 2);
+  fleet.write(till, 4);
+  fleet.run_for(10s);
+
+  const auto written_ms = fleet.host(till).node_time().ms();
+  fleet.write(office, 0);
+  fleet.run_for(125s);
+  fleet.erase(office, 0);
+  const auto has_passed = [&] { return fleet.host(office).status()->horizon.ms() > written_ms; };
+  REQUIRE(fleet.run_until(has_passed, 10min));
+
+  const auto former = fleet.host(till).id();
+  fleet.rejoin(till, office);
+  fleet.run_for(5s);
+  fleet.split(0);
+  REQUIRE(fleet.run_until([&] { return fleet.host(till).id() != former; }, 2min));
+  const auto is_current = [](Host& host) { return host.status()->is_current; };
+  REQUIRE(fleet.run_until([&] { return fleet.is_equal() && fleet.count(is_current) == 4; }, 3min));
+  CHECK(fleet.audit().empty());
+  CHECK(fleet.host(till).status()->rescued_records == 0);
+}
+
 TEST_CASE_FIXTURE(Shop, "a prefer rule follows a host through its returns") {
   const core::ConflictRule rule{core::ConflictRule::Kind::prefer, {fleet.host(shop).id()}};
   const auto rules = std::make_shared<const core::ConflictRules>(

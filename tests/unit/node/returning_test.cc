@@ -102,6 +102,32 @@ TEST_CASE("a removed host dials the member that has refused it, also under its n
   CHECK(std::ranges::none_of(again.dials, is_for_anyone));
 }
 
+TEST_CASE("a host that had joined an absent one brings unseen writes when it is invited") {
+  stability::MembershipInterval here{.id = {3}, .until = moved, .reason = RemovalReason::left};
+  stability::MembershipInterval there{.id = {3}, .until = moved, .newest = moved};
+  bool is_unseen = false;
+  SUBCASE("its inviter has left, and the members have it as absent") { is_unseen = true; }
+  SUBCASE("an operator has forgotten its inviter") { there.reason = RemovalReason::forgotten; }
+  SUBCASE("its inviter was expelled") { there.reason = RemovalReason::expelled; }
+  SUBCASE("it has heard from the members, so some of them know it") { here = there; }
+  auto options = FakeHost::options_of(1);
+  options.inviter = {3};
+  FakeHost host{options, past_with({.entries = {entry(1), entry(2)}, .forgotten = {here}})};
+  host.start();
+  const auto office = membership::Roster::from({.entries = {entry(2)}, .forgotten = {there}});
+  host.deliver(Welcomed{.reply_to = host.make_reply_to(++host.tickets),
+                        .id = {9},
+                        .key = shop_key,
+                        .voucher = {},
+                        .roster = office.value().encode(),
+                        .address = "host-2:1",
+                        .is_return = true,
+                        .is_forced = true});
+  REQUIRE(host.starts_anew.size() == 1);
+  const auto kept = membership::Roster::decode(host.store.meta.at(ports::Meta::roster)).value();
+  CHECK(kept.membership_history().is_unseen({moved, {1}}) == is_unseen);
+}
+
 TEST_CASE("a removed host must wait until the horizon has reached its return time") {
   FakeHost early{FakeHost::options_of(1), past_with(without_shop({moved.value + 1}))};
   CHECK(early.node.readmission_of({3}).must_wait);
