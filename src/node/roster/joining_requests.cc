@@ -54,6 +54,20 @@ std::vector<stability::MembershipInterval> unheard_ids(const stability::Membersh
   return {};  // The store comes from another cluster.
 }
 
+// Whether `inviter` admitted the store's first id while it was cut off from the members. Had it
+// returned, merge_histories() would have removed that id as absent, too. It may have left instead.
+bool has_joined_absent_host(const stability::MembershipHistory& ours, core::NodeId id,
+                            core::NodeId inviter, const membership::Roster& there) {
+  if (!there.is_upgraded()) return false;
+  if (there.forgotten_count() >= membership::forgotten_max_for(RemovalReason::absent)) return false;
+  const auto* const own = ours.find(id);
+  if (own == nullptr || own->former || there.membership_history().find(id) != nullptr) return false;
+  // This node has been in contact with the members since, so some of them have stored its writes.
+  if (ours.removal_reason(inviter) == RemovalReason::absent) return false;
+  const auto* const removed = there.membership_history().find(inviter);
+  return removed != nullptr && removed->may_return();
+}
+
 }
 
 // ---- a new id -----------------------------------------------------------------------------------
@@ -424,9 +438,13 @@ void Joining::on_welcomed(Welcomed&& event) {
   if (event.is_return && core::holds(core::Guard::forgotten_stay))
     entry.roster = there.with(membership::Roster::of_forgotten(rosters_.newest(), there));
   if (!event.keeps_data) entry.discard_dead_at = std::max(clock_.hlc(), event.empty_at);
+  const auto& ours = rosters_.newest().membership_history();
   // Once a peer has listed this id, only the inviter may have missed it.
   if (event.keeps_data && identity_.phase == Phase::entered)
-    entry.unheard_ids = unheard_ids(rosters_.newest().membership_history(), options_.id, there);
+    entry.unheard_ids = unheard_ids(ours, options_.id, there);
+  // Unless that peer was absent itself.
+  if (event.keeps_data && has_joined_absent_host(ours, options_.id, options_.inviter, there))
+    entry.unheard_ids.push_back(*ours.find(options_.id));
   const bool is_configured = !event.setting_hash.empty();
   auto stored = identity_;
   // In the same batch as the join, so that a crash cannot separate the two.
