@@ -102,6 +102,25 @@ TEST_CASE("a removed host dials the member that has refused it, also under its n
   CHECK(std::ranges::none_of(again.dials, is_for_anyone));
 }
 
+TEST_CASE("a host that must return later goes on dialling the member that it was told to meet") {
+  core::NodeId office;
+  SUBCASE("a member that has moved") { office = core::NodeId{2}; }
+  SUBCASE("a member that has joined meanwhile") { office = core::NodeId{7}; }
+  FakeHost host{FakeHost::options_of(1), settled_past()};
+  host.start();
+  host.deliver(LocalMeet{host.make_reply_to(++host.tickets), "new-office:1"});
+  host.deliver(PeerRefused{"new-office:1", office, LinkRefusal::return_later, true});
+  for (int second = 0; second < 15; ++second) host.pass(1s);
+  CHECK(std::ranges::contains(host.dialled, "new-office:1"));
+
+  auto persisted = settled_past();
+  persisted.last_addresses = host.store.meta[ports::Meta::last_addresses];
+  FakeHost again{FakeHost::options_of(1), persisted};
+  again.start();
+  again.pass(2s);
+  CHECK(std::ranges::contains(again.dialled, "new-office:1"));
+}
+
 TEST_CASE("a host that had joined an absent one brings unseen writes when it is invited") {
   stability::MembershipInterval here{.id = {3}, .until = moved, .reason = RemovalReason::left};
   stability::MembershipInterval there{.id = {3}, .until = moved, .newest = moved};
