@@ -79,10 +79,12 @@ void Joining::start() {
   for (const auto& [id, member] : rosters_.committed().contacts()) {
     if (id != options_.id) neighbours_.on_address(id, member.address);
   }
+  // A node that was told to return later still has its old id.
+  const bool may_be_removed = is_returning() || !is_alone();
   for (const auto& [id, address] : decode_last_addresses(last_addresses_)) {
     if (id == options_.id) continue;
     if (rosters_.committed().contains(id)) links_.recall(id, address);
-    if (is_returning() && !rosters_.committed().membership_history().find(id))
+    if (may_be_removed && !rosters_.committed().membership_history().find(id))
       unlisted_member_.emplace(id, address);
   }
   if (unlisted_member_) links_.look_at(unlisted_member_->second);
@@ -142,9 +144,21 @@ void Joining::on_refused(const PeerRefused& refused) {
       replica_.writer.refusal() != Refusal::leaving && replica_.writer.refusal() != Refusal::left;
   if (refused.is_by_peer && refused.reason == LinkRefusal::absent && is_staying)
     renew_after_removal(refused);
-  if (meeting_ && meeting_->request.address == refused.address) {
-    end_meeting(false, "no link to " + refused.address + ": " + text_of(refused, is_alone()));
+  if (!meeting_ || meeting_->request.address != refused.address) return;
+  // Only by dialling that member again can this node learn when it may return.
+  const bool must_wait = refused.is_by_peer && refused.reason == LinkRefusal::return_later;
+  if (must_wait && !storage_.is_renewing()) {
+    save_address_of_refuser(refused);
+    if (roster().contains(refused.peer)) {
+      links_.recall(refused.peer, refused.address);
+      neighbours_.recall(refused.peer);
+    } else {
+      if (unlisted_member_) links_.stop_looking(unlisted_member_->second);
+      unlisted_member_.emplace(refused.peer, refused.address);
+      links_.look_at(refused.address);
+    }
   }
+  end_meeting(false, "no link to " + refused.address + ": " + text_of(refused, is_alone()));
 }
 
 // The beacons of a forgotten host must not make healthy members report a failed dial.
@@ -741,7 +755,7 @@ void Joining::commit() {
 void Joining::on_committed() {
   const auto now = clock_.instant();
   discovery_.hurry(now);
-  if (unlisted_member_ && !is_returning()) {
+  if (unlisted_member_ && roster().membership_history().find(unlisted_member_->first) != nullptr) {
     links_.stop_looking(unlisted_member_->second);
     unlisted_member_.reset();
   }
