@@ -63,6 +63,18 @@ bool is_last_hub(const Roster& roster, const Member& self) {
   return has_spoke && others > 1;
 }
 
+// Other hubs do not help an absent host if they have joined or moved since its last contact.
+void warn_about_absent_hosts(Context context, const api::Status& status, const Member& self) {
+  if (!status.absent || status.absent->empty()) return;
+  // No other site dials these.
+  if (self.role == api::MemberRole::spoke || self.role == api::MemberRole::temporary_hub) return;
+  context.output.note(fmt::format(
+      "warning: starling status lists {}. A host that can reach no other member that it knows "
+      "will not rejoin until you run starling cluster meet ADDRESS on it; see \"Remove a running "
+      "host\" in the manual",
+      plural(status.absent->size(), "absent host", "absent hosts")));
+}
+
 // An upstream's address may be a DNS name or that of a router, so links count as evidence, too.
 bool is_known_upstream(const Member& member, const api::ListedScope& scope,
                        const api::SatelliteList& list) {
@@ -118,6 +130,7 @@ void warn_before_leave(Context context) {
         "warning: this node is the only running hub. Without it, members behind NAT cannot reach "
         "other sites; see \"Remove a running host\" in the manual");
   }
+  warn_about_absent_hosts(context, *status, *self);
   warn_if_last_upstream(context, *client, *roster, *self);
 }
 
