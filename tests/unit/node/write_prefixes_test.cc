@@ -391,7 +391,13 @@ TEST_CASE_FIXTURE(Owner, "a new disk waits for a member that may have its predec
   settle();
   replace_disk();
   connect(b);
-  wait(1min);
+  wait(10s);
+  if (has_rule) {
+    CHECK(uploads().lagging == "n1");
+    CHECK_FALSE(uploads().is_blocked());
+  }
+  wait(50s);
+  if (has_rule) CHECK(uploads().problem == satellite::UploadStatus::Problem::member_lags);
   if (has_rule) CHECK(uploads().lagging == "n1");
   link();
   wait(1min);

@@ -88,6 +88,23 @@ TEST_CASE("a satellite that cannot catch up fails within two minutes") {
   CHECK(about("data", from).level == Level::failure);
 }
 
+TEST_CASE("a download names the member that it waits for, before it asks for an operator") {
+  auto from = in_sync();
+  from.node.satellite->state = State::catching_up;
+  from.node.satellite->loading = {"price:", "stock:s17:"};
+  from.node.uploads = satellite::UploadStatus{.loading = {"stock:s17:"}, .lagging = "depot"};
+  const auto report = [&] { return satellite_status(from.node, *from.daemon.upstream); };
+  CHECK(report().why_not_in_sync.starts_with("it is downloading from office"));
+
+  from.node.satellite->loading = {"stock:s17:"};
+  CHECK(report().why_not_in_sync.contains("the member depot"));
+  // With this field, `starling join --yes` would continue without that member.
+  CHECK_FALSE(report().uploads->lagging_member.has_value());
+
+  from.node.uploads->problem = satellite::UploadStatus::Problem::member_lags;
+  CHECK(report().uploads->lagging_member == "depot");
+}
+
 TEST_CASE("a refusal that cannot end by itself fails immediately") {
   using enum satellite::Refusal;
   for (const auto refusal : {removed, copied, name_taken, expired, revoked, spent, bad_name}) {
