@@ -465,19 +465,20 @@ void WritePrefixes::report(UploadStatus& status) const {
   if (const auto* const key = link_ ? changed_.first_refused() : nullptr)
     status.note(refused_for_, *key);
   const bool has_waited = clock_.instant() >= download_began_at_ + satellite::limits::lagging_after;
-  if (link_ && has_waited && !comparer_.lagging().empty()) {
-    status.note(member_lags);
-    status.lagging = comparer_.lagging();
-  }
+  if (link_ && has_waited && !comparer_.lagging().empty()) status.note(member_lags);
   if (link_ && !is_granted() && !in_scope_.empty()) status.note(not_granted);
   const auto end_of_key = core::encode_key("").substr(1);
   for (const auto& [prefix, content] : retired_) {
     if (content == Content::some || content == Content::being_listed_again)
       status.note(retired, prefix + end_of_key);
   }
-  if (rows_.prefixes.empty()) return;
-  if (rows_.ownership == Ownership::old_copy) status.note(old_copy);
-  if (rows_.ownership == Ownership::damaged) status.note(damaged);
+  if (!rows_.prefixes.empty()) {
+    if (rows_.ownership == Ownership::old_copy) status.note(old_copy);
+    if (rows_.ownership == Ownership::damaged) status.note(damaged);
+  }
+  // Together with `member_lags` or a worse problem, the name lets an operator end the wait. Any
+  // member lags for a moment, so that must not happen early.
+  if (link_ && (has_waited || status.problem < member_lags)) status.lagging = comparer_.lagging();
 }
 
 }

@@ -139,12 +139,23 @@ Shortage shortage_of(satellite::Shortfall shortfall) {
           "run starling node verify here and on the upstream; the satellite retries by itself"};
 }
 
+// Whether only write prefixes remain to be downloaded, and the upstream cannot send them yet.
+bool is_waiting_for_member(const node::Status& status) {
+  if (!status.uploads || status.uploads->lagging.empty()) return false;
+  return status.satellite->loading == status.uploads->loading;
+}
+
 // Empty if it is in sync.
-std::string why_not_in_sync(const MirrorStatus& mirror, const ConnectionStatus& connection) {
+std::string why_not_in_sync(const node::Status& status, const ConnectionStatus& connection) {
+  const auto& mirror = status.satellite.value();
   switch (mirror.state) {
     case MirrorStatus::State::offline:
       return why_offline(connection);
     case MirrorStatus::State::catching_up:
+      if (is_waiting_for_member(status)) {
+        return fmt::format("it is waiting until {} has caught up with the member {}",
+                           connection.upstream_name, status.uploads->lagging);
+      }
       return fmt::format("it is {} {}, and has received {} {} since its start",
                          mirror.is_loading() ? "downloading from" : "catching up with",
                          connection.upstream_name, mirror.records_stored,
@@ -188,7 +199,7 @@ Finding mirrored_data_finding(const node::Status& status, const ConnectionStatus
   const auto& mirror = *status.satellite;
   if (mirror.state == MirrorStatus::State::in_sync)
     return {"data", Level::ok, sync_text(status, connection)};
-  const auto text = why_not_in_sync(mirror, connection) + last_in_sync_text(mirror);
+  const auto text = why_not_in_sync(status, connection) + last_in_sync_text(mirror);
   if (mirror.state == MirrorStatus::State::incomplete)
     return {"data", Level::failure, text, shortage_of(mirror.shortfall).advice};
   // Every large write leaves a satellite behind for a moment.
@@ -285,7 +296,9 @@ api::Uploads uploads_report(const satellite::UploadStatus& uploads) {
                       .needs_operator = trouble.needs_operator,
                       .last_upload_ms = in_ms(uploads.last_upload_ago)};
   if (!uploads.key.empty()) report.problem_key = uploads.key;
-  if (!uploads.lagging.empty()) report.lagging_member = uploads.lagging;
+  // The CLI offers to continue without this member, so a short wait must not name it here.
+  const bool is_overdue = uploads.problem >= satellite::UploadStatus::Problem::member_lags;
+  if (is_overdue && !uploads.lagging.empty()) report.lagging_member = uploads.lagging;
   for (const auto& [key, entries, age] : uploads.streams)
     report.streams.push_back({key, entries, in_ms(age)});
   return report;
@@ -334,7 +347,7 @@ api::SatelliteStatus satellite_status(const node::Status& status,
   const bool is_linked = mirror.state != MirrorStatus::State::offline;
   api::SatelliteStatus report{
       .state = static_cast<api::MirrorState>(mirror.state),
-      .why_not_in_sync = why_not_in_sync(mirror, connection),
+      .why_not_in_sync = why_not_in_sync(status, connection),
       .needs_operator = !is_linked && remedy_for(connection, mirror).needs_operator,
       .refusal = std::string{satellite::word_of(connection.failure.refusal)},
       .name = connection.name,
@@ -357,7 +370,7 @@ api::SatelliteStatus satellite_status(const node::Status& status,
 }
 
 std::string sync_text(const node::Status& status, const ConnectionStatus& connection) {
-  const auto why = why_not_in_sync(status.satellite.value(), connection);
+  const auto why = why_not_in_sync(status, connection);
   return why.empty() ? "in sync with " + connection.upstream_name : "not in sync: " + why;
 }
 
