@@ -96,6 +96,9 @@ with Cluster(count=3) as cluster:
         shop.start().wait_ready()
 
     with checks.case("after the leave, a revoked invitation and one from another cluster erase nothing"):
+        office.set_scope("outdated", ["price:"], [shop])
+        to_itself = office.satellite_invitation("outdated")
+        cluster.wait_equal(members)
         shop.redis("SET", "orders:last", "4711")
         left = shop.cli("cluster", "leave", "--yes", check=True)
         contains(left.stdout + left.stderr, "starling join INVITATION")
@@ -106,6 +109,9 @@ with Cluster(count=3) as cluster:
         contains(refusal_of(shop, stranger.satellite_invitation("shops")), "not from the cluster that this node has left")
         stranger.stop()
         equal(shop.redis("GET", "wages:1"), foreign["value"])
+
+    with checks.case("an invitation with only the address of the host that has left is not worth trying again"):
+        contains(refusal_of(shop, to_itself), "--upstream")
 
     with checks.case("the member becomes a satellite, downloads nothing again, and has nothing else in its files"):
         cluster.wait_equal([office.name, till.name])
