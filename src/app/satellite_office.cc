@@ -168,6 +168,8 @@ const policy::InvitationDocument* SatelliteOffice::find_invitation(core::BytesVi
 }
 
 std::optional<core::Bytes> SatelliteOffice::answer_key_of(core::BytesView invitation) const {
+  // It can never admit a host again, so it must not pass for a member that is only busy.
+  if (parts_.node.has_left()) return std::nullopt;
   const auto* const found = find_invitation(invitation);
   return found != nullptr ? std::optional{found->answer_key} : std::nullopt;
 }

@@ -51,6 +51,10 @@ std::string_view advice_for_enrolment(const satellite::ConnectionFailure& failur
   if (failure.kind == ConnectionKind::unreachable)
     return "check that address, or set [peers] upstream to one that this host can reach";
   if (failure.kind == ConnectionKind::outdated) return "upgrade that member";
+  if (failure.kind == ConnectionKind::unproven) {
+    return "if that address is not a member's, correct the scope's --upstream. Then run on a "
+           "member: starling satellites invite SCOPE";
+  }
   if (failure.refusal == other_version) return "run the same release on both hosts";
   if (failure.refusal == name_taken || failure.refusal == bad_name)
     return "run on a member: starling satellites invite SCOPE --name NAME";
