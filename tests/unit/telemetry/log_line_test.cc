@@ -53,6 +53,24 @@ TEST_CASE("the filter keeps a bounded number of kinds") {
   CHECK(filter.take_sums(std::nullopt).size() == 256);
 }
 
+TEST_CASE("the links of many satellites neither fill the log nor displace other kinds") {
+  RepeatFilter filter;
+  const core::Notice link{core::Severity::info, "satellite_links", "has connected"};
+  std::uint64_t written = 0;
+  for (int i = 0; i < 5000; ++i) {
+    if (filter.admit("s" + std::to_string(i), link, {noon, at})) ++written;
+  }
+  CHECK(written < 50);
+
+  const core::Notice other{core::Severity::info, "satellites", "was removed"};
+  CHECK(filter.admit("removed", other, {noon, at}));
+  CHECK_FALSE(filter.admit("removed", other, {noon, at}));
+
+  std::uint64_t counted = 0;
+  for (const auto& sum : filter.take_sums(std::nullopt)) counted += sum.count;
+  CHECK(written + counted == 5001);
+}
+
 TEST_CASE("lines that differ in a count are of one kind, lines about two members are not") {
   const MemberLookup members{.is_name = [](std::string_view word) { return word == "17"; }};
   CHECK(without_numbers("with shop-3 at 10.0.0.1:7381, 17: 12 sent (-0.5 s)", members) ==
