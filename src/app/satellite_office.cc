@@ -21,6 +21,9 @@ namespace {
 using satellite::Refusal;
 using SatelliteAct = resp::SatelliteOrder::Act;
 
+// The log limits the lines of this topic, because satellites can cause any number of them.
+constexpr auto topic_of_satellite_links = "satellite_links";
+
 std::string within_satellites(const std::string& key) {
   return key.substr(std::string_view{policy::satellite_documents}.size());
 }
@@ -231,23 +234,24 @@ std::optional<transport::KnownSatellite> SatelliteOffice::find(core::BytesView k
 
 void SatelliteOffice::on_link_up(const transport::SatellitePeer& peer) {
   presence_.on_link_up(peer.link, core::to_hex(peer.key), peer.release, now());
-  log(core::Severity::info,
-      fmt::format("the satellite {} has connected from {}", peer.name, peer.address));
+  parts_.notice({core::Severity::info, topic_of_satellite_links,
+                 fmt::format("the satellite {} has connected from {}", peer.name, peer.address)});
 }
 
 void SatelliteOffice::on_link_down(const transport::SatellitePeer& peer,
                                    const std::string& reason) {
   presence_.on_link_down(peer.link, now());
-  log(core::Severity::info,
-      fmt::format("the link to the satellite {} has ended: {}", peer.name, reason));
+  parts_.notice({core::Severity::info, topic_of_satellite_links,
+                 fmt::format("the link to the satellite {} has ended: {}", peer.name, reason)});
 }
 
 void SatelliteOffice::on_copy_refused(const transport::SatellitePeer& peer,
                                       const std::string& address) {
-  log(core::Severity::warning,
-      fmt::format("two hosts run as the satellite {0}, at {1} and at {2}; if one is not yours, run "
-                  "starling satellites remove {0}",
-                  peer.name, peer.address, address));
+  const auto line = fmt::format(
+      "two hosts run as the satellite {0}, at {1} and at {2}; if one is not yours, run starling "
+      "satellites remove {0}",
+      peer.name, peer.address, address);
+  parts_.notice({core::Severity::warning, topic_of_satellite_links, line});
 }
 
 void SatelliteOffice::observe_links() {

@@ -18,6 +18,10 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t lines_queued_max = 1024;  // About half a MiB in spdlog.
 constexpr std::size_t repeat_kinds_max = 256;
+// A thief with a shared invitation can connect under thousands of names. So this topic has its own
+// limit for each severity, beyond which all its notices are of one kind.
+constexpr std::string_view satellite_links_topic = "satellite_links";
+constexpr std::ptrdiff_t satellite_link_kinds_max = 32;
 constexpr core::Duration repeat_window_min = 10s;
 constexpr core::Duration repeat_window_max = 5min;
 
@@ -107,13 +111,20 @@ std::string without_numbers(std::string_view text, const MemberLookup& members) 
 }
 
 bool RepeatFilter::admit(const std::string& kind, const core::Notice& notice, core::Now now) {
-  if (const auto found = windows_.find(kind); found != windows_.end()) {
+  const auto group = std::string{name_of(notice.severity)} + " " + notice.topic + " ";
+  auto key = group + kind;
+  const bool is_about_link = notice.topic == satellite_links_topic;
+  if (is_about_link && !windows_.contains(key)) {
+    const auto is_in_group = [&group](const auto& one) { return one.first.starts_with(group); };
+    if (std::ranges::count_if(windows_, is_in_group) >= satellite_link_kinds_max) key = group;
+  }
+  if (const auto found = windows_.find(key); found != windows_.end()) {
     auto& sum = found->second.sum;
     sum = {notice, now.wall, sum.count + 1};
     return false;
   }
-  if (windows_.size() < repeat_kinds_max) {
-    windows_.emplace(kind, Window{now.instant, repeat_window_min});
+  if (is_about_link || windows_.size() < repeat_kinds_max) {
+    windows_.emplace(key, Window{now.instant, repeat_window_min});
   }
   return true;
 }
@@ -168,10 +179,9 @@ void Log::write(const core::Notice& notice, core::Now now, const MemberLookup& m
   // A number in an alarm may be a key that the operator needs.
   const bool keeps_numbers =
       notice.severity == core::Severity::alarm || options_.least == core::Severity::debug;
-  auto pattern = keeps_numbers ? notice.text : without_numbers(notice.text, members);
+  auto kind = keeps_numbers ? notice.text : without_numbers(notice.text, members);
   // These lines name their satellite, and a hostile one can use a new address for each connection.
-  if (!keeps_numbers && notice.topic == "satellites") pattern = without_ip_addresses(pattern);
-  const auto kind = std::string{name_of(notice.severity)} + " " + notice.topic + " " + pattern;
+  if (!keeps_numbers && notice.topic == satellite_links_topic) kind = without_ip_addresses(kind);
   const core::Notice named{notice.severity, notice.topic,
                            with_names(notice.text, members, notice.to_forget)};
   if (repeats_.admit(kind, named, now)) {

@@ -65,7 +65,7 @@ class RepeatFilter {
   };
 
   // Returns false if the notice was counted as a repeat. Once too many kinds are being tracked, new
-  // kinds are always admitted.
+  // kinds are always admitted, except that those about the links of satellites count as one.
   bool admit(const std::string& kind, const core::Notice& notice, core::Now now);
   // The sums whose windows have ended by `now`, or all of them, in the order of their last notices.
   std::vector<Sum> take_sums(std::optional<core::Instant> now);

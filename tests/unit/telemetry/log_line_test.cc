@@ -102,7 +102,7 @@ TEST_CASE("the log counts suppressed repeats, and writes nothing below its level
 TEST_CASE("lines about one satellite are repeats, whatever its address") {
   Log log{{.least = core::Severity::info, .format = LogFormat::logfmt, .node = "test"}};
   const auto connect = [&](const std::string& name, const std::string& address) {
-    log.write({core::Severity::info, "satellites", name + " has connected from " + address},
+    log.write({core::Severity::info, "satellite_links", name + " has connected from " + address},
               {noon, at});
   };
   for (const auto* const address : {"10.0.0.1", "10.0.0.2", "[2001:db8::1]"})
