@@ -245,7 +245,7 @@ core::Result<bool> prepare_satellite(ports::Store& store, const config::Settings
   }
   STARLING_TRY(forget_ending_id(store, data_dir));
 
-  STARLING_TRY(check_host(data_dir, settings.host_id, [&](const Move& move) -> core::Result<void> {
+  const auto on_moved = [&](const Move& move) -> core::Result<void> {
     if (!is_on_other_host(move, enrolment, settings)) return {};
     enrolment.next_key.reset();
     if (enrolment.key && has_invitation) {
@@ -261,7 +261,8 @@ core::Result<bool> prepare_satellite(ports::Store& store, const config::Settings
     }
     enrolment.host_name = settings.name;
     return write_enrolment(data_dir, enrolment);
-  }));
+  };
+  STARLING_TRY(check_host(data_dir, settings.host_id, on_moved));
   return true;
 }
 
