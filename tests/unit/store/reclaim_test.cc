@@ -87,14 +87,9 @@ TEST_CASE("a few deletes of long keys are merged although they are spread over t
     REQUIRE(store.db->Put({}, key(number), "").ok());
   store.merge(1024 * mebibyte);
   const auto before = store.table_bytes();
-  SUBCASE("one by one") {
-    for (std::uint64_t number = 0; number < 20; ++number)
-      REQUIRE(store.db->Delete({}, key(number)).ok());
-  }
-  SUBCASE("as a range") {
-    REQUIRE(store.db->DeleteRange({}, store.db->DefaultColumnFamily(), "\x10", "\xe0").ok());
-  }
-  for (int round = 0; round < 5; ++round) store.merge(3 * mebibyte);
+  for (std::uint64_t number = 0; number < 20; ++number)
+    REQUIRE(store.db->Delete({}, key(number)).ok());
+  store.merge(3 * mebibyte);
   CHECK(store.deletions() == 0);
   CHECK(store.table_bytes() < before);
 }

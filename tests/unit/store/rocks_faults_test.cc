@@ -209,29 +209,33 @@ TEST_CASE("a flush on a full disk stops writes, which continue when there is spa
 }
 
 TEST_CASE("a write that waits for a compaction goes on after that has found the disk full") {
+  constexpr int files_that_stop_writes = 36;  // In level 0.
   Faulty faulty;
   std::latch may_compact{1};  // Keeps the only thread for compactions busy.
   faulty.disk.env()->Schedule([](void* latch) { static_cast<std::latch*>(latch)->wait(); },
                               &may_compact, rocksdb::Env::LOW);
-  std::atomic<std::uint64_t> written = 0;
-  core::Result<void> outcome;
-  std::jthread writer{[&](const std::stop_token& stop) {
-    for (; outcome && !stop.stop_requested(); ++written)
-      outcome = faulty.store->write_blocking(Faulty::batch(written + 1, 2000));
-  }};
-  // Nothing outside the store can see that RocksDB has stopped a write.
-  for (std::uint64_t seen = 0; written == 0 || written != seen;) {
-    seen = written;
-    std::this_thread::sleep_for(std::chrono::milliseconds{300});
+  for (int files = 0; files < files_that_stop_writes; ++files) {
+    for (const std::uint64_t number : {1, 3})
+      CHECK(faulty.store->write_blocking(Faulty::batch(number)).has_value());
+    faulty.open();
   }
+  core::Result<void> outcome;
+  std::atomic<bool> is_done = false;
+  std::jthread writer{[&] {
+    outcome = faulty.store->write_blocking(Faulty::batch(2));
+    is_done = true;
+  }};
+  // Nothing outside RocksDB can see that it has stopped the write.
+  std::this_thread::sleep_for(std::chrono::milliseconds{200});
+  CHECK_FALSE(faulty.has(2));
   faulty.fill(".sst");
   may_compact.count_down();
-  while (!faulty.store->measure_disk().is_out_of_space) std::this_thread::yield();
-  writer.request_stop();
+  while (faulty.disk.orders().refused == 0 && !is_done) std::this_thread::yield();
   faulty.heal();
   writer.join();
+  CHECK(faulty.disk.orders().refused > 0);
   REQUIRE_MESSAGE(outcome.has_value(), (outcome ? "" : outcome.error().detail));
-  CHECK(faulty.has(written));
+  CHECK(faulty.has(2));
 }
 
 TEST_CASE("after background work has found the disk full, the store goes on without a write") {
