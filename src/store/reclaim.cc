@@ -3,11 +3,13 @@
 #include <rocksdb/db.h>
 #include <rocksdb/metadata.h>
 #include <rocksdb/options.h>
+#include <rocksdb/sst_partitioner.h>
 #include <sys/stat.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <limits>
+#include <mutex>
 #include <optional>
 #include <ranges>
 #include <set>
@@ -15,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/assert.h"
 #include "store/rocks_options.h"
 
 namespace starling::store {
@@ -53,12 +56,14 @@ std::uint64_t bytes_of(const Files& files) {
   return bytes;
 }
 
+bool do_overlap(const rocksdb::SstFileMetaData& a, const rocksdb::SstFileMetaData& b) {
+  return a.smallestkey <= b.largestkey && b.smallestkey <= a.largestkey;
+}
+
 std::uint64_t bytes_of_overlap(const rocksdb::SstFileMetaData& file, const Files& others) {
   std::uint64_t bytes = 0;
   for (const auto& other : others) {
-    const bool is_apart =
-        other.largestkey < file.smallestkey || file.largestkey < other.smallestkey;
-    if (!is_apart) bytes += other.size;
+    if (do_overlap(file, other)) bytes += other.size;
   }
   return bytes;
 }
@@ -79,6 +84,61 @@ std::optional<Overlap> overlap_below(const rocksdb::ColumnFamilyMetaData& found,
   return std::nullopt;
 }
 
+// The keys at which to divide `file`, so that each part overlaps at most `bytes` of `others`, or
+// only one of them.
+std::vector<std::string> cuts_of(const rocksdb::SstFileMetaData& file, const Files& others,
+                                 std::uint64_t bytes) {
+  std::vector<std::string> cuts;
+  std::uint64_t overlap = 0;
+  for (const auto& other : others) {
+    if (!do_overlap(file, other)) continue;
+    if (overlap > 0 && overlap + other.size > bytes) {
+      cuts.push_back(other.smallestkey);
+      overlap = 0;
+    }
+    overlap += other.size;
+  }
+  return cuts;
+}
+
+// Makes the Reclaimer's compactions begin a new file at each of some keys.
+class CutFactory final : public rocksdb::SstPartitionerFactory {
+ public:
+  const char* Name() const override { return "starling.cuts"; }
+  std::unique_ptr<rocksdb::SstPartitioner> CreatePartitioner(
+      const rocksdb::SstPartitioner::Context& context) const override {
+    if (!context.is_manual_compaction) return nullptr;
+    const std::scoped_lock lock{mutex_};
+    return std::make_unique<Cutter>(cuts_);
+  }
+  // The keys are sorted.
+  void set(std::vector<std::string> cuts) {
+    const std::scoped_lock lock{mutex_};
+    cuts_ = std::move(cuts);
+  }
+
+ private:
+  class Cutter final : public rocksdb::SstPartitioner {
+   public:
+    explicit Cutter(std::vector<std::string> cuts) : cuts_{std::move(cuts)} {}
+    const char* Name() const override { return "starling.cuts"; }
+    rocksdb::PartitionerResult ShouldPartition(const rocksdb::PartitionerRequest& at) override {
+      return CanDoTrivialMove(*at.prev_user_key, *at.current_user_key) ? rocksdb::kNotRequired
+                                                                       : rocksdb::kRequired;
+    }
+    bool CanDoTrivialMove(const rocksdb::Slice& first, const rocksdb::Slice& last) override {
+      const auto cut = std::ranges::upper_bound(cuts_, view(first), std::less{});
+      return cut == cuts_.end() || view(last) < *cut;
+    }
+
+   private:
+    std::vector<std::string> cuts_;
+  };
+
+  mutable std::mutex mutex_;
+  std::vector<std::string> cuts_;
+};
+
 // How many of the oldest blob files to rewrite, up to the last one with garbage among those whose
 // values fit into `space`. RocksDB can only rewrite the oldest files.
 std::size_t oldest_to_rewrite(const std::vector<rocksdb::BlobMetaData>& files, std::uint64_t space,
@@ -98,6 +158,10 @@ bool is_taken(const rocksdb::Status& status) {
   return status.IsAborted() || status.IsInvalidArgument() || status.IsIncomplete();
 }
 
+}
+
+std::shared_ptr<rocksdb::SstPartitionerFactory> make_partitioner() {
+  return std::make_shared<CutFactory>();
 }
 
 std::uint64_t transient_bytes(rocksdb::DB& db) {
@@ -128,8 +192,9 @@ std::uint64_t transient_bytes(rocksdb::DB& db) {
 struct Reclaimer::Compaction {
   std::vector<std::string> files;
   int to_level;
-  std::uint64_t space;       // What the new files may take before the old ones are removed.
-  std::uint64_t file_bytes;  // Of each new file.
+  std::uint64_t space;              // What the new files may take before the old ones are removed.
+  std::uint64_t file_bytes;         // Of each new file.
+  std::vector<std::string> cuts{};  // A new file also begins at each of these keys.
 };
 
 Reclaimer::Reclaimer(rocksdb::DB& db, Options options) : db_{db}, options_{std::move(options)} {}
@@ -153,13 +218,22 @@ rocksdb::Status Reclaimer::compact_step(rocksdb::ColumnFamilyHandle* family,
   chosen.output_file_size_limit = step.file_bytes;
   // By default the level decides, but RocksDB knows none above its base level.
   chosen.compression = rocksdb::kLZ4Compression;
+  const auto partitioner = db_.GetOptions(family).sst_partitioner_factory;
+  STARLING_ASSERT(partitioner != nullptr);
+  static_cast<CutFactory&>(*partitioner).set(step.cuts);
   auto status = db_.CompactFiles(chosen, family, step.files, step.to_level);
   if (!is_taken(status)) return status;
   has_left_some_ = true;
   return rocksdb::Status::OK();
 }
 
+// A step has space only for the table files, so it must not copy values.
 rocksdb::Status Reclaimer::merge(rocksdb::ColumnFamilyHandle* family) {
+  if (!db_.GetOptions(family).enable_blob_files) return merge_levels(family);
+  return with_blobs_rewritten(family, 0, [&] { return merge_levels(family); });
+}
+
+rocksdb::Status Reclaimer::merge_levels(rocksdb::ColumnFamilyHandle* family) {
   const auto levels = static_cast<int>(describe(db_, family).levels.size());
   for (int level = 0; level < levels; ++level) {
     auto status = level == 0 ? merge_newest(family) : split(family, level);
@@ -203,11 +277,14 @@ rocksdb::Status Reclaimer::split(rocksdb::ColumnFamilyHandle* family, int level)
   for (const auto& file : files_at(found, level)) {
     const auto overlap = overlap_below(found, level, file);
     if (!overlap) continue;
-    const auto needed = file.size + overlap->bytes;
-    if (needed <= space || file.size <= split_file_bytes_min) continue;
-    const auto part = std::max(file.size / (needed / std::max(space, std::uint64_t{1}) + 1),
-                               split_file_bytes_min);
-    const Compaction step{{file.relative_filename}, level, file.size, part};
+    if (file.size + overlap->bytes <= space || file.num_entries == 1) continue;
+    // Its size says nothing about its overlap: a few deletes can span the whole store.
+    const Compaction step{{file.relative_filename},
+                          level,
+                          file.size,
+                          std::max(space / 2, split_file_bytes_min),
+                          cuts_of(file, files_at(found, overlap->level), space / 2)};
+    if (step.cuts.empty() && file.size <= step.file_bytes) continue;
     if (auto status = compact_step(family, step); !status.ok()) return status;
   }
   return rocksdb::Status::OK();
@@ -246,20 +323,30 @@ rocksdb::Status Reclaimer::rewrite(rocksdb::ColumnFamilyHandle* family) {
 }
 
 rocksdb::Status Reclaimer::rewrite_oldest(rocksdb::ColumnFamilyHandle* family, double share) {
+  return with_blobs_rewritten(family, share, [&] {
+    rocksdb::Status status;
+    const auto found = describe(db_, family);
+    for (const auto& level : found.levels) {
+      for (const auto& file : level.files) {
+        if (status.ok() && level.level > 0) {
+          status = compact_step(
+              family, {{file.relative_filename}, level.level, file.size, options_.file_bytes});
+        }
+      }
+    }
+    return status;
+  });
+}
+
+// The compactions of `work` copy the values in this share of the blob files, the oldest ones.
+rocksdb::Status Reclaimer::with_blobs_rewritten(rocksdb::ColumnFamilyHandle* family, double share,
+                                                const std::function<rocksdb::Status()>& work) {
   const auto usual = db_.GetOptions(family).blob_garbage_collection_age_cutoff;
   const auto set = [&](double cutoff) {
     return db_.SetOptions(family, {{"blob_garbage_collection_age_cutoff", std::to_string(cutoff)}});
   };
   auto status = set(share);
-  const auto found = describe(db_, family);
-  for (const auto& level : found.levels) {
-    for (const auto& file : level.files) {
-      if (status.ok() && level.level > 0) {
-        status = compact_step(
-            family, {{file.relative_filename}, level.level, file.size, options_.file_bytes});
-      }
-    }
-  }
+  if (status.ok()) status = work();
   const auto back = set(usual);
   return status.ok() ? back : status;
 }

@@ -12,10 +12,12 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <memory>
 
 namespace rocksdb {
 class ColumnFamilyHandle;
 class DB;
+class SstPartitionerFactory;
 class Status;
 }
 
@@ -24,6 +26,9 @@ namespace starling::store {
 // Blocks. The disk space of the files that flushes and compactions are still writing, or have
 // replaced and not deleted yet. About as much will be free again when they are done.
 std::uint64_t transient_bytes(rocksdb::DB& db);
+
+// For the options of each family that a Reclaimer works on. RocksDB's own compactions ignore it.
+std::shared_ptr<rocksdb::SstPartitionerFactory> make_partitioner();
 
 class Reclaimer {
  public:
@@ -46,6 +51,7 @@ class Reclaimer {
  private:
   struct Compaction;
 
+  rocksdb::Status merge_levels(rocksdb::ColumnFamilyHandle* family);
   rocksdb::Status merge_newest(rocksdb::ColumnFamilyHandle* family);
   rocksdb::Status split(rocksdb::ColumnFamilyHandle* family, int level);
   rocksdb::Status merge_down(rocksdb::ColumnFamilyHandle* family, int level);
@@ -53,6 +59,8 @@ class Reclaimer {
   bool has_space_for(std::uint64_t bytes) const;
   rocksdb::Status compact_step(rocksdb::ColumnFamilyHandle* family, const Compaction& step);
   rocksdb::Status rewrite_oldest(rocksdb::ColumnFamilyHandle* family, double share);
+  rocksdb::Status with_blobs_rewritten(rocksdb::ColumnFamilyHandle* family, double share,
+                                       const std::function<rocksdb::Status()>& work);
 
   rocksdb::DB& db_;
   Options options_;

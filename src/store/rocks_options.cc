@@ -20,6 +20,7 @@
 #include "store/encoding/history_row.h"
 #include "store/encoding/stored_record.h"
 #include "store/limits.h"
+#include "store/reclaim.h"
 
 namespace starling::store {
 
@@ -256,6 +257,8 @@ rocksdb::ColumnFamilyOptions family_options(Family family, const Memory& memory,
   options.max_compaction_bytes = compaction_bytes(file_bytes);
   options.ttl = 0;
   options.periodic_compaction_seconds = 0;
+  if (family == records || family == values || family == rescue)
+    options.sst_partitioner_factory = make_partitioner();
   if (family == records) {
     // The blocks of a compacted file leave the cache with it. Otherwise the flushes of a few busy
     // keys fill the cache with blocks that nobody can read. RocksDB suggests this number.
@@ -308,13 +311,19 @@ std::optional<core::Hlc> end_in(const rocksdb::TableProperties& table) {
 rocksdb::Slice slice(core::BytesView bytes) { return {bytes.data(), bytes.size()}; }
 core::BytesView view(const rocksdb::Slice& bytes) { return {bytes.data(), bytes.size()}; }
 
+// A write that was waiting for a compaction gets only the text of that compaction's error.
+bool is_no_space(const rocksdb::Status& status) {
+  if (!status.IsIncomplete()) return status.IsNoSpace();
+  return status.ToString().contains(rocksdb::Status::NoSpace().ToString());
+}
+
 std::unexpected<core::Error> failure(const rocksdb::Status& status, const std::string& path) {
   const auto text = status.ToString();
   const bool is_lock = text.contains("While lock file") || text.contains("lock hold by current");
   if (is_lock) {
     return core::fail(core::Errc::locked, "the store at " + path + " is locked by another process");
   }
-  if (status.IsNoSpace()) {
+  if (is_no_space(status)) {
     return core::fail(
         core::Errc::unavailable,
         fmt::format("the disk is full, so the store at {} cannot continue; free up disk space. {}",

@@ -85,6 +85,8 @@ std::optional<core::Hlc> end_in(const rocksdb::TableProperties& table);
 
 rocksdb::Slice slice(core::BytesView bytes);
 core::BytesView view(const rocksdb::Slice& bytes);
+// Whether the operation has failed because the disk is full.
+bool is_no_space(const rocksdb::Status& status);
 // The only place that converts RocksDB's errors into ours. Callers first handle statuses that are
 // no errors to them (absent, not in memory, refused).
 std::unexpected<core::Error> failure(const rocksdb::Status& status, const std::string& path);

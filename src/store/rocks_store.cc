@@ -71,7 +71,7 @@ class NoSpaceListener final : public rocksdb::EventListener {
   }
   // True if `status` says that the disk is full.
   bool note(const rocksdb::Status& status) {
-    if (!status.IsNoSpace()) return false;
+    if (!is_no_space(status)) return false;
     is_there = true;
     return true;
   }
