@@ -149,7 +149,7 @@ test_unit() { # test_unit [DIR...]: folders of src/, or "cli" for the command li
   for folder; do
     [ -d "tests/unit/$folder" ] ||
       give_up "no unit tests for '$folder'; choose from: $(ls tests/unit | grep -vF . | xargs)"
-    targets="$targets starling_${folder}_test" names="${names:+$names|}^unit.$folder\$"
+    targets="$targets starling_${folder}_test" names="${names:+$names|}^unit.$folder(.[0-9])?\$"
   done
   export UBSAN_OPTIONS=print_stacktrace=1
   # shellcheck disable=SC2086  # A list of words.
