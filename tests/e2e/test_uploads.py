@@ -256,22 +256,41 @@ with Cluster(count=1) as cluster, checks.case("on the head-office page, prices f
     output(other.start().wait_ready(), 0, "join", office.satellite_invitation("shops", "--name", "s18"))
     equal(other.redis("KEYS", "*"), [b"price:4711"])
 
-with Cluster(count=1) as cluster, checks.case("a disk that is moved to another host does not upload its backlog under that host's name"):
-    office, shop = cluster.nodes[0], cluster.add("shop")
-    checks.nodes = [office, shop]
-    office.set_scope("shops", ["price:"], more=("--send", "orders"))
+
+def moved_disk(shop, write):
+    """The shop writes while it is offline, and its disk goes into another host. Returns what it has written."""
+    office.set_scope("shops", ["price:"], more=("--send", "orders", "--write", "stock:{name}:"))
     shared = office.satellite_invitation("shops")
     shop.start(peers__join=shared, host_id="old").wait_satellite()
+    output(shop, 0, "check")
     with office_down():
-        waiting = order(shop)
+        waiting = write()
         shop.stop()
     shop.write_config(peers__join=shared, host_id="new", name="spare")
     for _ in range(2):  # Only the first start sees the move.
         shop.stop()
         shop.start().wait_ready()
-        contains(output(shop, 1, "doctor"), "not enrolled", "--keep-data")
+        contains(output(shop, 1, "doctor"), "not enrolled", "satellites remove shop", "--name shop", "--keep-data")
     output(office, 0, "satellites", "remove", "shop", "--yes")
     output(shop, 0, "join", "--keep-data", office.satellite_invitation("shops", "--name", "shop"))
     output(shop, 0, "check")
+    return waiting
+
+
+with Cluster(count=1) as cluster, checks.case("a disk that is moved to another host does not upload its backlog under that host's name"):
+    checks.nodes = office, shop = cluster.nodes[0], cluster.add("shop")
+    waiting = moved_disk(shop, lambda: order(shop))
     equal((ids_from("shop"), ids_from("spare")), ([waiting], []))
+
+with Cluster(count=1) as cluster:
+    checks.nodes = office, shop = cluster.nodes[0], cluster.add("shop")
+    with checks.case("nor does it give up the unsent changes of its write prefix"):
+        moved_disk(shop, lambda: shop.redis("SET", "stock:shop:a", 1))
+        equal(office.redis("GET", "stock:shop:a"), b"1")
+    with checks.case("an import at the office leaves out the keys of satellites, and goes on"):
+        office.redis("MSET", *(word for number in range(3000) for word in (f"user:{number}", 1)))
+        output(office, 0, "kv", "export", office.folder / "export")
+        office.redis("DEL", *office.redis("KEYS", "user:*"))
+        contains(output(office, 1, "kv", "import", office.folder / "export"), "stock:shop:a", "only the satellite shop")
+        equal(len(office.redis("KEYS", "user:*")), 3000)
 checks.end()
