@@ -461,7 +461,8 @@ class Importer {
     return error.contains("exceeds maximum allowed size") ||
            error.contains("invalid expire time") ||
            api::from_legacy_text(error).code == api::Reason::unwritable_record ||
-           error.starts_with("WRONGTYPE") || error.contains("too many results to unpack");
+           error.contains("NOPERM only the satellite") || error.starts_with("WRONGTYPE") ||
+           error.contains("too many results to unpack");
   }
 
   static Failure refusal_of(const std::string& key, const std::string& error) {
