@@ -293,8 +293,9 @@ Outcome<bool> may_hand_over_prefixes(const InviteSatellite& command, Context con
       "streams stay on the members, whose clients can no longer delete them.",
       some_names(*keys)));
   return agreed(command.has_yes, "Invite the host anyway?",
-                fmt::format("starling satellites invite {} --name {}", shell_word(command.scope),
-                            shell_word(*command.name)));
+                fmt::format("starling satellites invite {} --name {}{}", shell_word(command.scope),
+                            shell_word(*command.name),
+                            command.valid.empty() ? "" : " --valid " + shell_word(command.valid)));
 }
 
 Outcome<Exit> invite_satellite(const InviteSatellite& command, Context context) {
