@@ -42,6 +42,8 @@ struct ConnectionStatus {
   State state = State::no_invitation;
   std::string name{};                    // This satellite's. Empty until it is enrolled.
   std::vector<std::string> addresses{};  // Those that it tries.
+  // With `no_invitation`: the satellite whose unsent writes have come here with its disk, if any.
+  std::string backlog_of{};
   // These two describe the present link, or else the last one of this process.
   std::string upstream_name{};
   std::string upstream_address{};

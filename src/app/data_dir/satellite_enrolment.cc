@@ -95,8 +95,9 @@ core::Result<satellite::UploadState> read_uploads(const ports::Store& store) {
 }
 
 // Deliveries are saved with a delay, so those of the last seconds may count as undelivered.
-core::Result<bool> has_undelivered_entries(const ports::Store& store) {
+core::Result<bool> has_unsent_writes(const ports::Store& store) {
   const auto uploads = STARLING_TRY(read_uploads(store));
+  if (uploads.rows.unsent_since) return true;
   for (const auto& [key, deliveries] : uploads.streams) {
     const auto stored = STARLING_TRY(store.fetch(core::metadata_key(key), ports::Want::values));
     if (stored.presence == ports::Presence::absent) continue;
@@ -251,7 +252,7 @@ core::Result<bool> prepare_satellite(ports::Store& store, const config::Settings
     if (enrolment.key && has_invitation) {
       enrolment.key.reset();
       enrolment.answer->secret.clear();
-      enrolment.has_foreign_backlog = STARLING_TRY(has_undelivered_entries(store));
+      enrolment.has_foreign_backlog = STARLING_TRY(has_unsent_writes(store));
       notice({core::Severity::warning, "identity",
               move.evidence + ", so this host has to enrol as a new satellite"});
     } else if (enrolment.key) {

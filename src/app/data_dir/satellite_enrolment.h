@@ -33,7 +33,7 @@ struct SatelliteEnrolment {
   std::string spare_address{};
   bool is_new = false;      // The store may still be a member's, or that of an earlier enrolment.
   bool keeps_data = false;  // With `is_new`: this disk's write prefixes replace the members'.
-  // The disk has come from another host with undelivered entries. Only an operator knows under
+  // The disk has come from another host with unsent writes. Only an operator knows under
   // which name they belong, so `[peers] join` does not enrol it.
   bool has_foreign_backlog = false;
 };

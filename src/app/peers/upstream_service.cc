@@ -128,7 +128,10 @@ satellite::ConnectionStatus UpstreamService::status() const {
   }
   if (attempt_ && attempt_->caller.link) return attempt_->caller.link->status();
   using enum satellite::ConnectionStatus::State;
-  if (!attempt_) return {.state = no_invitation};
+  if (!attempt_) {
+    const bool has_backlog = enrolment_.has_foreign_backlog && enrolment_.answer;
+    return {.state = no_invitation, .backlog_of = has_backlog ? enrolment_.answer->grant.name : ""};
+  }
   return {.state = enrolling, .addresses = addresses_for(attempt_->invitation)};
 }
 
@@ -274,11 +277,9 @@ void UpstreamService::enrol_configured() {
   if (enrolment_.has_foreign_backlog && enrolment_.answer) {
     return parts_.notice(
         {core::Severity::alarm, "upstream",
-         fmt::format("[peers] join is ignored, because this disk has undelivered entries of the "
-                     "satellite {0}. If this host replaces it, run starling satellites remove {0} "
-                     "and starling satellites invite {1} --name {0} on a member, and starling join "
-                     "--keep-data INVITATION here. Otherwise, empty the data directory",
-                     enrolment_.answer->grant.name, enrolment_.answer->grant.scope.name)});
+         fmt::format("[peers] join is ignored, because this disk has unsent writes of the "
+                     "satellite {}; run starling doctor",
+                     enrolment_.answer->grant.name)});
   }
   // A satellite must not go back to the invitation that `starling join` has replaced.
   const auto id = invitation->id();

@@ -72,6 +72,14 @@ Remedy remedy_for(satellite::LinkProblem problem) {
 }
 
 Remedy remedy_for(const ConnectionStatus& connection, const MirrorStatus& mirror) {
+  if (!connection.backlog_of.empty()) {
+    return {fmt::format("if this host replaces {0}, run starling satellites remove {0} and "
+                        "starling satellites invite SCOPE --name {0} on a member, and starling "
+                        "join --keep-data INVITATION here. If it is a copy, save what applications "
+                        "have written here since, and empty its data directory",
+                        connection.backlog_of),
+            true};
+  }
   if (connection.state == ConnectionStatus::State::no_invitation) return {enrol_again, true};
   switch (connection.failure.kind) {
     case ConnectionFailure::Kind::none:
@@ -96,8 +104,12 @@ Remedy remedy_for(const ConnectionStatus& connection, const MirrorStatus& mirror
 
 std::string why_offline(const ConnectionStatus& connection) {
   const auto& failure = connection.failure;
+  if (!connection.backlog_of.empty()) {
+    return "this host is not enrolled, because its disk has unsent writes of the satellite " +
+           connection.backlog_of;
+  }
   if (connection.state == ConnectionStatus::State::no_invitation)
-    return "this satellite is not enrolled, and has no invitation that it may use";
+    return "this satellite is not enrolled, and has no invitation";
   if (failure.kind == ConnectionFailure::Kind::none)
     return "it is connecting to " + text::join(connection.addresses);
   const bool is_named = failure.detail.contains(failure.address);
