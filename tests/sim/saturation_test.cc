@@ -285,6 +285,38 @@ TEST_CASE("a shop catches up although its questions take longer to send than a c
   CHECK(fleet.run_until([&] { return fleet.is_equal(); }, 5min).has_value());
 }
 
+TEST_CASE("a shop that lacks more keys than a repair queues catches up on a slow link") {
+  constexpr std::size_t keys = 80'000;
+  constexpr std::size_t keys_per_turn = 100;
+  // Either host may open the repair, and only the shop would download lists.
+  for (const std::size_t shop : {0, 1}) {
+    CAPTURE(shop);
+    const auto office = 1 - shop;
+    Fleet fleet{{.hosts = 2}};
+    fleet.found(fleet.size());
+    fleet.run_for(1min);
+    const auto write_every = [&](std::size_t step) {
+      for (std::size_t first = 0; first < keys; first += keys_per_turn) {
+        for (auto number = first; number < first + keys_per_turn; number += step)
+          fleet.write(office, number);
+        fleet.run_for(20ms);
+      }
+      fleet.run_for(1min);
+    };
+    write_every(1);
+    REQUIRE(fleet.is_equal());
+    fleet.kill(shop);
+    write_every(2);
+    fleet.kill(office);  // Now only a repair can bring these writes.
+    fleet.start(office);
+    fleet.run_for(10s);
+    fleet.network().narrow(shop);
+    fleet.start(shop);
+    fleet.run_for(15min);
+    CHECK(fleet.is_equal());
+  }
+}
+
 TEST_CASE("nodes are equal soon after a thaw, and after a slow link has recovered") {
   for (std::uint64_t seed = 1; seed <= 4; ++seed) {
     CAPTURE(seed);
