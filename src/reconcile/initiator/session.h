@@ -177,6 +177,7 @@ class Session {
   void fetch_offers(core::Instant now, Effects& effects);
   void ask_what_leaves(core::Instant now, Effects& effects);
   bool may_spend(std::uint64_t bytes, core::Instant now);
+  bool has_enough_to_send() const;
   bool has_enough_waiting() const;
   bool may_list() const;
   bool is_reading() const {

@@ -290,8 +290,9 @@ void Session::pump(core::Instant now, Effects& effects) {
   paced_until_.reset();
   if (decoding_ && state_ == State::walking) decode(now, effects);
   if (method_ == Method::none || state_ == State::finished || state_ == State::verifying) return;
-  // A leaf of a peer that is nearly empty may cover all our records.
-  if (!has_enough_waiting()) leaves_.ask(effects, std::bind_front(&Session::on_listed, this));
+  // A leaf of a peer that is nearly empty may cover all our records. But a list must not wait for
+  // pulls: its cut would be dropped meanwhile, and it adds no more pulls than it has items.
+  if (!has_enough_to_send()) leaves_.ask(effects, std::bind_front(&Session::on_listed, this));
   if (key_lookup_ && !has_enough_waiting()) {
     key_lookup_->ask(effects, std::bind_front(&Session::on_searched, this));
   }
@@ -325,9 +326,14 @@ bool Session::may_spend(std::uint64_t bytes, core::Instant now) {
   return false;
 }
 
-bool Session::has_enough_waiting() const {
-  return pulls_.keys_waiting() + pushes_.waiting() + offers_.waiting() >= keys_waiting_max ||
+bool Session::has_enough_to_send() const {
+  return pushes_.waiting() + offers_.waiting() >= keys_waiting_max ||
          pushes_.waiting_key_bytes() + offers_.waiting_key_bytes() >= waiting_key_bytes_max;
+}
+
+bool Session::has_enough_waiting() const {
+  return has_enough_to_send() ||
+         pulls_.keys_waiting() + pushes_.waiting() + offers_.waiting() >= keys_waiting_max;
 }
 
 bool Session::may_list() const {
