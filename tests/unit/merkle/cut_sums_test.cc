@@ -280,6 +280,31 @@ TEST_CASE("a version that already left the tree leaves the cuts at the end of th
   CHECK(set.at(8) == summary_of(head_at(8'000)));
 }
 
+TEST_CASE("old cuts are dropped if removals would search a long chain again and again") {
+  std::size_t ended = 0;
+  SUBCASE("a short chain") { ended = 100; }
+  SUBCASE("a long chain") { ended = 5'000; }
+  AtCut10 sums{16 * ample_bytes};
+  const auto head = head_at(7'500);
+  const auto name = [](std::size_t number) { return key + std::to_string(number); };
+  const auto count = ended + 600;
+  for (std::size_t number = 0; number < count; ++number) sums.change({}, head, name(number));
+  for (std::size_t number = 0; number < count; ++number) {
+    const auto delta = Summary{} - summary_of(head, name(number));
+    if (number < ended) {
+      sums.settling.on_ended(name(number), head, {11}, delta);
+    } else {
+      sums.tree.add(name(number), delta);
+      sums.settling.on_removed(name(number), head);
+    }
+  }
+  CHECK(sums.settling.oldest_cut() == (ended > 100 ? core::cut_of(head.stamp.hlc) : core::Cut{3}));
+  Summary left;
+  for (std::size_t number = 0; number < ended; ++number) left += summary_of(head, name(number));
+  CHECK(sums.at(10) == left);
+  CHECK(sums.at(11) == Summary{});
+}
+
 TEST_CASE("drop_old_changes() continues until only needed changes are left") {
   AtCut10 set;
   for (int i = 0; i < 3'000; ++i) {
