@@ -16,6 +16,9 @@ using core::RecordHead;
 constexpr int dropped_per_change = 4;
 constexpr int dropped_per_turn = 1024;
 constexpr std::size_t dropped_when_lending = 128 * 1024;  // Some milliseconds.
+// Removals may search chains that are longer than a busy leaf's for this many steps in each cut.
+constexpr std::size_t usual_chain_changes = 1024;
+constexpr std::size_t long_search_steps_max = 1024 * 1024;  // Tens of milliseconds.
 // Upper bound for the size of added_at_ per change.
 constexpr std::size_t slots_per_change = 2;
 
@@ -159,10 +162,17 @@ void CutSums::on_removed(core::BytesView key, const RecordHead& newest) {
   // chain then: after removals have joined many leaves, it is very long.
   if (cut_of(newest) <= oldest_) return;
   const auto chain = tree_.latest_beside(key);
+  std::size_t steps = 0;
   tree_.changes().visit_chain(chain, ChangeLog::nowhere, [&](const Change& change, auto offset) {
+    ++steps;
     if (change.key == key) forget(change, offset);
   });
   tree_.changes().shorten(chain);
+  // The rest of a large collection would take quadratic time. Once every kept cut contains those
+  // records, they need no search.
+  if (steps <= usual_chain_changes || cut_of(newest) > newest_) return;
+  long_search_steps_ += steps;
+  if (long_search_steps_ > long_search_steps_max) keep_from(cut_of(newest));
 }
 
 void CutSums::pass(const core::PurgePoint& point) {
@@ -183,6 +193,7 @@ void CutSums::pass(const core::PurgePoint& point) {
 // ---- cuts ---------------------------------------------------------------------------------------
 
 void CutSums::advance(core::Cut newest) {
+  if (newest > newest_) long_search_steps_ = 0;
   newest_ = std::max(newest_, newest);
   if (newest_.second >= core::limits::cuts_kept) {
     keep_from({newest_.second - core::limits::cuts_kept + 1});
