@@ -16,9 +16,10 @@ using core::RecordHead;
 constexpr int dropped_per_change = 4;
 constexpr int dropped_per_turn = 1024;
 constexpr std::size_t dropped_when_lending = 128 * 1024;  // Some milliseconds.
-// Removals may search chains that are longer than a busy leaf's for this many steps in each cut.
+// Even a busy leaf seldom has a longer chain of changes.
 constexpr std::size_t usual_chain_changes = 1024;
-constexpr std::size_t long_search_steps_max = 1024 * 1024;  // Tens of milliseconds.
+// The steps that removals may spend on longer chains in each cut. They take tens of milliseconds.
+constexpr std::size_t long_search_steps_max = 1024 * 1024;
 // Upper bound for the size of added_at_ per change.
 constexpr std::size_t slots_per_change = 2;
 

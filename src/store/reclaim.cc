@@ -86,57 +86,58 @@ std::optional<Overlap> overlap_below(const rocksdb::ColumnFamilyMetaData& found,
 
 // The keys at which to divide `file`, so that each part overlaps at most `bytes` of `others`, or
 // only one of them.
-std::vector<std::string> cuts_of(const rocksdb::SstFileMetaData& file, const Files& others,
-                                 std::uint64_t bytes) {
-  std::vector<std::string> cuts;
+std::vector<std::string> boundaries_in(const rocksdb::SstFileMetaData& file, const Files& others,
+                                       std::uint64_t bytes) {
+  std::vector<std::string> boundaries;
   std::uint64_t overlap = 0;
   for (const auto& other : others) {
     if (!do_overlap(file, other)) continue;
     if (overlap > 0 && overlap + other.size > bytes) {
-      cuts.push_back(other.smallestkey);
+      boundaries.push_back(other.smallestkey);
       overlap = 0;
     }
     overlap += other.size;
   }
-  return cuts;
+  return boundaries;
 }
 
 // Makes the Reclaimer's compactions begin a new file at each of some keys.
-class CutFactory final : public rocksdb::SstPartitionerFactory {
+class PartitionerFactory final : public rocksdb::SstPartitionerFactory {
  public:
-  const char* Name() const override { return "starling.cuts"; }
+  const char* Name() const override { return "starling.boundaries"; }
   std::unique_ptr<rocksdb::SstPartitioner> CreatePartitioner(
       const rocksdb::SstPartitioner::Context& context) const override {
     if (!context.is_manual_compaction) return nullptr;
     const std::scoped_lock lock{mutex_};
-    return std::make_unique<Cutter>(cuts_);
+    return std::make_unique<Partitioner>(boundaries_);
   }
   // The keys are sorted.
-  void set(std::vector<std::string> cuts) {
+  void set(std::vector<std::string> boundaries) {
     const std::scoped_lock lock{mutex_};
-    cuts_ = std::move(cuts);
+    boundaries_ = std::move(boundaries);
   }
 
  private:
-  class Cutter final : public rocksdb::SstPartitioner {
+  class Partitioner final : public rocksdb::SstPartitioner {
    public:
-    explicit Cutter(std::vector<std::string> cuts) : cuts_{std::move(cuts)} {}
-    const char* Name() const override { return "starling.cuts"; }
+    explicit Partitioner(std::vector<std::string> boundaries)
+        : boundaries_{std::move(boundaries)} {}
+    const char* Name() const override { return "starling.boundaries"; }
     rocksdb::PartitionerResult ShouldPartition(const rocksdb::PartitionerRequest& at) override {
       return CanDoTrivialMove(*at.prev_user_key, *at.current_user_key) ? rocksdb::kNotRequired
                                                                        : rocksdb::kRequired;
     }
     bool CanDoTrivialMove(const rocksdb::Slice& first, const rocksdb::Slice& last) override {
-      const auto cut = std::ranges::upper_bound(cuts_, view(first), std::less{});
-      return cut == cuts_.end() || view(last) < *cut;
+      const auto next = std::ranges::upper_bound(boundaries_, view(first), std::less{});
+      return next == boundaries_.end() || view(last) < *next;
     }
 
    private:
-    std::vector<std::string> cuts_;
+    std::vector<std::string> boundaries_;
   };
 
   mutable std::mutex mutex_;
-  std::vector<std::string> cuts_;
+  std::vector<std::string> boundaries_;
 };
 
 // How many of the oldest blob files to rewrite, up to the last one with garbage among those whose
@@ -161,7 +162,7 @@ bool is_taken(const rocksdb::Status& status) {
 }
 
 std::shared_ptr<rocksdb::SstPartitionerFactory> make_partitioner() {
-  return std::make_shared<CutFactory>();
+  return std::make_shared<PartitionerFactory>();
 }
 
 std::uint64_t transient_bytes(rocksdb::DB& db) {
@@ -192,9 +193,9 @@ std::uint64_t transient_bytes(rocksdb::DB& db) {
 struct Reclaimer::Compaction {
   std::vector<std::string> files;
   int to_level;
-  std::uint64_t space;              // What the new files may take before the old ones are removed.
-  std::uint64_t file_bytes;         // Of each new file.
-  std::vector<std::string> cuts{};  // A new file also begins at each of these keys.
+  std::uint64_t space;       // What the new files may take before the old ones are removed.
+  std::uint64_t file_bytes;  // Of each new file.
+  std::vector<std::string> boundaries{};  // A new file also begins at each of these keys.
 };
 
 Reclaimer::Reclaimer(rocksdb::DB& db, Options options) : db_{db}, options_{std::move(options)} {}
@@ -220,7 +221,7 @@ rocksdb::Status Reclaimer::compact_step(rocksdb::ColumnFamilyHandle* family,
   chosen.compression = rocksdb::kLZ4Compression;
   const auto partitioner = db_.GetOptions(family).sst_partitioner_factory;
   STARLING_ASSERT(partitioner != nullptr);
-  static_cast<CutFactory&>(*partitioner).set(step.cuts);
+  static_cast<PartitionerFactory&>(*partitioner).set(step.boundaries);
   auto status = db_.CompactFiles(chosen, family, step.files, step.to_level);
   if (!is_taken(status)) return status;
   has_left_some_ = true;
@@ -278,13 +279,13 @@ rocksdb::Status Reclaimer::split(rocksdb::ColumnFamilyHandle* family, int level)
     const auto overlap = overlap_below(found, level, file);
     if (!overlap) continue;
     if (file.size + overlap->bytes <= space || file.num_entries == 1) continue;
-    // Its size says nothing about its overlap: a few deletes can span the whole store.
+    // Dividing by size is not enough, because a few deletes can span the whole store.
     const Compaction step{{file.relative_filename},
                           level,
                           file.size,
                           std::max(space / 2, split_file_bytes_min),
-                          cuts_of(file, files_at(found, overlap->level), space / 2)};
-    if (step.cuts.empty() && file.size <= step.file_bytes) continue;
+                          boundaries_in(file, files_at(found, overlap->level), space / 2)};
+    if (step.boundaries.empty() && file.size <= step.file_bytes) continue;
     if (auto status = compact_step(family, step); !status.ok()) return status;
   }
   return rocksdb::Status::OK();
