@@ -30,7 +30,8 @@ def wait_new_id(node, former):
 
 
 def forget(node, former):
-    contains(node.cli("status").stdout, f"starling cluster forget {former}")
+    # After a crash, the advice waits until the other member has stopped reporting the old id as alive.
+    wait_until(lambda: f"starling cluster forget {former}" in node.cli("status").stdout, 60, lambda: node.cli("status").stdout, 0.5)
     wait_until(lambda: node.cli("cluster", "forget", former, "--yes").returncode == 0, 60, "the old id is forgotten", 0.5)
     wait_until(lambda: all(one.status()["roster_members"] == 2 for one in node.cluster.nodes), 30, "the new roster")
 
