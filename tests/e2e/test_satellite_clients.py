@@ -238,7 +238,9 @@ def new_scope(office, shop):
         contains(output(shop, 2, "get", "cost:7"), "'cost:'")
         wait_until(lambda: "starling doctor on that member" in shop.cli("doctor").stdout, TIMEOUT, "the advice")
         contains(office.cli("doctor").stdout, "node thaw")
-        contains(output(shop, 0, "status"), "WARNING", "'cost:' (loading)", "it is frozen")
+        # Each attempt to reconnect hides the reason until the member has declined again.
+        status = wait_until(lambda: "it is frozen" in (said := output(shop, 0, "status")) and said, TIMEOUT, "the reason")
+        contains(status, "WARNING", "'cost:' (loading)")
         office.cli("node", "thaw", check=True)
         output(shop, 0, "check", "--within", "3m")
         equal(shop.redis("GET", "cost:7"), b"3")

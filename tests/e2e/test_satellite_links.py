@@ -131,6 +131,7 @@ def removals_and_copies(invitation):
         assert shop.redis("GET", "price:1")
         shop.cli("join", office.satellite_invitation("shops", "--name", shop.name), check=True)
         receives(shop, office)
+        receives(kiosk, office)  # Its image must lack nothing.
     image = kiosk.folder / "image"
     kiosk.stop()
     subprocess.run(["cp", "-a", kiosk.data_dir, image], check=True)
@@ -151,7 +152,8 @@ def removals_and_copies(invitation):
         kiosk.wait_satellite(upstream=office.name)
         clone.start(data_dir=clone.folder / "twin")
         kiosk.wait_satellite(refusal="copied")
-        contains(office.log(), f"starling satellites remove {kiosk.name}")  # A later case follows this advice.
+        # A later case follows this advice.
+        wait_until(lambda: f"starling satellites remove {kiosk.name}" in office.log(), 30, office.log_tail)
         clone.stop()
         kiosk.kill(signal.SIGHUP)
         kiosk.wait_satellite()
