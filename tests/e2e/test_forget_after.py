@@ -46,7 +46,7 @@ def partition(cluster):
         d.start(peers__seeds=[c.peer_address, a.peer_address]).wait_ready()
         old = c.status()["id"]
         wait_for_members(a, 2)
-        contains(a.log(), "had been offline for too long")
+        wait_until(lambda: "had been offline for too long" in a.log(), 30, a.log_tail)
         wait_until(lambda: "forget_after cannot remove edge-a, edge-b" in c.cli("doctor").stdout, 60, "doctor's warning", 0.5)
         equal(c.status()["roster_members"], 4)
 

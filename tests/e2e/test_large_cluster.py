@@ -148,8 +148,13 @@ def use_it(hosts):
 
     there.cli("node", "freeze", check=True)
     here.redis("SET", "missed", 1)
-    checked = here.cli("check", "--all", "--within", "10s")
-    assert checked.returncode == 1 and re.search(name + r"\s+differs.*frozen", checked.stdout), checked.stdout
+
+    def check_names_it():  # Gossip has to bring the news of the freeze.
+        checked = here.cli("check", "--all", "--within", "10s")
+        assert checked.returncode == 1, checked.stdout
+        return re.search(name + r"\s+differs.*frozen", checked.stdout)
+
+    wait_until(check_names_it, 30, lambda: here.cli("check", "--all", "--within", "10s").stdout)
     assert f"{name} reported a problem: frozen" in here.cli("doctor").stdout
     told = here.cli("why", "missed")
     assert told.returncode == 1 and re.search(name + r"\s.*missing, frozen", told.stdout), told.stdout

@@ -84,7 +84,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
         acknowledged = set(itertools.chain(*keys.values()))
         for node in a, b:
             equal(set(node.redis("KEYS", "*")) ^ acknowledged, set(), node.name)
-            equal(node.status()["roster_members"], 2)
+            wait_until(lambda: node.status()["roster_members"] == 2, 30, f"all removals on {node.name}")
     with checks.case("a node that has left refuses writes after a restart, and doctor's advice brings it back"):
         contains(refusal_of(c.start().wait_running()), "has left the cluster")
         equal(c.http("/readyz"), (503, "it has left the cluster\n"))

@@ -68,9 +68,9 @@ def boots(kiosk):
     with checks.case("doctor recognises the pattern"), overlay(card, data):
         ids.append(kiosk.work())
         equal(len(set(ids)), 4)
-        finding = identity_finding(node)
-        contains(finding["text"], "reset or copied at each boot")
-        contains(finding["fix"], "move data_dir", "set host_id")
+        # The kiosk counts its earlier ids once it has stored the office's roster.
+        wait_until(lambda: "reset or copied at each boot" in identity_finding(node)["text"], 30, lambda: identity_finding(node))
+        contains(identity_finding(node)["fix"], "move data_dir", "set host_id")
         for dead in ids[1:3]:
             office.cli("cluster", "forget", dead, "--yes", check=True)
         node.stop()
@@ -89,7 +89,7 @@ def boots(kiosk):
         kiosk.wait_for_one_id()
         node.stop()
         equal(kiosk.work(), moved)
-        equal(identity_finding(node)["level"], "ok")
+        wait_until(lambda: identity_finding(node)["level"] == "ok", 30, lambda: identity_finding(node))
         node.stop()
     with checks.case("the manual's command makes a reset of the block device noticeable"):
         run("sh", "-c", RENEW_BIRTH, cwd=partition)
