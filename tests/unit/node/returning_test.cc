@@ -121,6 +121,20 @@ TEST_CASE("a host that must return later goes on dialling the member that it was
   CHECK(std::ranges::contains(again.dialled, "new-office:1"));
 }
 
+TEST_CASE("meet succeeds if the member will let a removed host return") {
+  for (const auto reason :
+       {LinkRefusal::absent, LinkRefusal::return_later, LinkRefusal::forgotten}) {
+    FakeHost host{FakeHost::options_of(1), settled_past()};
+    host.start();
+    host.deliver(LocalMeet{host.make_reply_to(77), "new-office:1"});
+    host.deliver(PeerRefused{"new-office:1", {2}, reason, true});
+    const auto said = std::get<AdminResult>(host.reply_to(77).value());
+    const bool may_return = reason != LinkRefusal::forgotten;
+    CHECK(said.is_done == may_return);
+    CHECK(said.text.contains("will rejoin") == may_return);
+  }
+}
+
 TEST_CASE("a host that had joined an absent one brings unseen writes when it is invited") {
   stability::MembershipInterval here{.id = {3}, .until = moved, .reason = RemovalReason::left};
   stability::MembershipInterval there{.id = {3}, .until = moved, .newest = moved};
