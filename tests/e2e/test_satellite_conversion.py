@@ -151,6 +151,10 @@ with Cluster(count=3) as cluster:
                    "--yes", check=True)
         wait_until(lambda: "may be the only upstream of scope kiosks" in office.cli("cluster", "leave").stderr, 30, "the warning", 0.2)
 
+    with checks.case("leave warns about a satellite that has been away since its scope got another upstream"):
+        office.set_scope("kiosks", ["price:"], [till])
+        wait_until(lambda: "1 satellite as away" in office.cli("cluster", "leave").stderr, 60, "the warning", 0.2)
+
     with checks.case("a member that has left converts by its setting, despite crashes, and then serves without an upstream"):
         cluster.wait_equal([office.name, till.name])
         till.cli("cluster", "leave", "--yes", check=True)
