@@ -223,4 +223,14 @@ with Cluster(count=3) as cluster:
         equal((done.returncode, done.stdout), (2, ""))
         contains(done.stderr, "stock:s19:list", "stock:s19:stream", "stock:s19:hash", "--yes")
         office.satellite_invitation("shops", "--name", "s19", "--yes")
+
+with Cluster(count=2) as cluster:
+    checks.nodes = office, shop = cluster.nodes
+    with checks.case("a shared invitation accepts the name of a member as soon as that has left"):
+        office.set_scope("shops", ["to:{name}:"])
+        invitation = office.satellite_invitation("shops")
+        cluster.wait_equal()
+        shop.cli("cluster", "leave", "--yes", check=True)
+        shop.cli("join", invitation, check=True)
+        shop.wait_satellite(state="in_sync", name=shop.name)
 checks.end()
