@@ -233,4 +233,11 @@ with Cluster(count=2) as cluster:
         shop.cli("cluster", "leave", "--yes", check=True)
         shop.cli("join", invitation, check=True)
         shop.wait_satellite(state="in_sync", name=shop.name)
+
+    with checks.case("both hosts log that an invitation in the settings does not move a satellite"):
+        office.set_scope("tills", ["price:"])
+        shop.stop()
+        shop.start(peers__join=office.satellite_invitation("tills"))
+        wait_until(lambda: f"{shop.name} keeps its name and the scope shops" in office.log(), 60, "the warning")
+        wait_until(lambda: "[peers] join changes neither" in shop.log(), 60, "the enrolment")
 checks.end()
