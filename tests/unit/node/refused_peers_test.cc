@@ -84,6 +84,12 @@ TEST_CASE("each reason has a text that names the remedy, for both sides") {
   CHECK(text(LinkRefusal::forgotten, true).contains("run starling invite there"));
 }
 
+TEST_CASE("a node that dials a stranger says what to do if its own roster is out of date") {
+  const auto text = text_of(PeerRefused{"10.0.0.9:7381", {}, LinkRefusal::stranger}, false);
+  CHECK(text.contains("run starling invite on one of your current members"));
+  CHECK_FALSE(text.contains("invite there"));
+}
+
 TEST_CASE("no stranger can make a node advise to join it") {
   for (const auto reason : {LinkRefusal::other_cluster, LinkRefusal::stranger,
                             LinkRefusal::other_key, LinkRefusal::forgotten}) {
