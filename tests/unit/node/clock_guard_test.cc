@@ -370,7 +370,7 @@ TEST_CASE("frames that have waited through a suspend raise no alarm, and silence
   host.keep_hearing(-9h);
   CHECK(host.has_alarm());
   host.pass(91s);
-  CHECK(host.has_noticed("clock no longer disagrees"));
+  CHECK(host.has_noticed("clock no longer disagrees with any member that it hears from"));
 }
 
 TEST_CASE("after a suspend, a node reports NTP only when that has updated the clock again") {
