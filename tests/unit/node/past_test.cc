@@ -8,6 +8,7 @@
 #include "merkle/hash.h"
 #include "node/context/outage_tracker.h"
 #include "node/limits.h"
+#include "replica/write/stream.h"
 
 namespace starling::node::past_test {
 namespace {
@@ -179,6 +180,39 @@ TEST_CASE("plans that are too much for one call are spread over several pages") 
   } while (!cursor.empty());
   CHECK(plans == 200);
   CHECK(made.host.node.status(made.host.now).keys[0] == 200);
+}
+
+TEST_CASE_FIXTURE(Mistake, "an undo keeps the entries that satellites have uploaded") {
+  const auto key = core::encode_key("k-orders");
+  const auto add = [&](const std::vector<core::Bytes>& fields) {
+    host.call({key}, true, [&](RecordAccess& records) {
+      return replica::Stream{records.collection(key)}.add(fields).text();
+    });
+    host.pass(1s);
+  };
+  const auto length = [&] {
+    return answer(host.call({key}, false, [&](RecordAccess& records) {
+      return std::to_string(replica::Stream{records.collection(key)}.state().shown);
+    }));
+  };
+  add({"item", "uploaded", "_satellite", "s17", "_id", "1-1"});
+  add({"item", "added by a client"});
+  REQUIRE(length() == "2");
+
+  SUBCASE("they stay") {
+    ask(host, Kind::undo, before);
+    CHECK(length() == "1");
+  }
+  SUBCASE("they come back after a delete, and that can be reversed") {
+    host.del("k-orders");
+    host.pass(1s);
+    const auto deleted = last_cut(host);
+    ask(host, Kind::undo, before);
+    CHECK(length() == "1");
+    host.pass(1s);
+    ask(host, Kind::undo, deleted);
+    CHECK(length() == "0");
+  }
 }
 
 TEST_CASE_FIXTURE(Mistake, "a frozen node reads its past, but performs no undo") {
