@@ -458,6 +458,17 @@ def shops():
 
 
 def unnoticed():
+    with cluster_of(3) as cluster, checks.case("an undo warns of a failure that no member has noticed yet"):
+        nodes = writer, other, shop = cluster.nodes
+        send(writer, ["SET tea 1"])
+        cluster.wait_equal()
+        moment_online(*nodes)
+        wait_compared(*nodes)
+        cluster.partition([writer.name], [other.name, shop.name])
+        send(writer, ["SET tea 2"])
+        since = moment(*nodes)
+        send(shop, ["DEL tea"])
+        contains(run(shop, f"undo tea --since {since} --by {shop.name} --dry-run"), f"not in sync with {writer.name}")
     with cluster_of(3) as cluster, checks.case("an undo warns of a write that a restart has hidden, and its advice recovers it"):
         nodes = writer, other, shop = cluster.nodes
         send(writer, ["SET tea 1"])

@@ -644,6 +644,48 @@ TEST_CASE_FIXTURE(Members, "an undo warns about the time of the node's own resta
   CHECK(is_warned(restarted, {since, until}));
 }
 
+TEST_CASE_FIXTURE(ThreeMembers, "all the time without a comparison with a member has a warning") {
+  pass(2min);
+  const auto before = last_cut(c);
+  pass(2min);
+  send_away(a);
+  pass(5min);
+  const auto doubtful = last_cut(c);
+  pass(5min);
+  bring_back(a);
+  pass(2min);
+  const auto after = last_cut(c);
+  pass(3s);
+  CHECK(is_read_warned(c, doubtful));
+  CHECK(is_warned(c, {doubtful, {doubtful.second + 1}}));
+  CHECK_FALSE(is_read_warned(c, before));
+  CHECK_FALSE(is_read_warned(c, after));
+}
+
+TEST_CASE_FIXTURE(Members, "an undo warns about the time before the upgrade from release 0.4") {
+  pass(2min);
+  const auto since = write("right");
+  const auto until = write("wrong");
+  pass(3min);
+  write("ends the rest");
+  pass(10s);
+  write("saves the ledger");
+  auto ledger = ledger_of(a);
+  bool is_upgrade = false;
+  SUBCASE("a restart") {}
+  SUBCASE("an upgrade") {
+    ledger.interruptions.clear();
+    is_upgrade = true;
+  }
+  auto persisted = FakeHost::entered(1, {1, 2});
+  persisted.ledger = ledger.encode();
+  FakeHost restarted{with_history(1), persisted};
+  restarted.now = a.now;
+  restarted.start();
+  restarted.pass(3s);
+  CHECK(is_warned(restarted, {since, until}) == is_upgrade);
+}
+
 TEST_CASE("a restart counts as soon as a repair shows that the node has missed writes") {
   FakeHost host{with_history(2), FakeHost::entered(2, {1, 2})};
   host.start();
