@@ -110,11 +110,12 @@ struct Office : Member {
   SatellitePresence::Whereabouts where() const { return presence.whereabouts(host('a'), instant); }
 
   // Returns the number of documents written.
-  std::size_t pass(std::chrono::seconds time) {
+  std::size_t pass(std::chrono::seconds time) { return pass(time, presence); }
+  std::size_t pass(std::chrono::seconds time, SatellitePresence& running) {
     std::size_t written = 0;
     for (const auto end = instant + time; instant < end; instant += 1s, now_ms += 1000) {
       directory.erase_expired(now_ms);
-      for (const auto& document : presence.take_due_documents(now())) {
+      for (const auto& document : running.take_due_documents(now())) {
         write(document);
         ++written;
       }
@@ -508,6 +509,44 @@ TEST_CASE("with forget-after, a host stays while it is linked, and its name is f
   CHECK(office.directory.hosts().empty());
 }
 
+TEST_CASE("with forget-after, an outage of the office does not count as a host's absence") {
+  Office office;
+  office.forget_after(1h);
+  office.connect();
+  office.pass(10min);
+  office.now_ms += 24 * 60 * 60 * 1000;
+  SatellitePresence restarted{office.directory, here, office.instant};
+  restarted.set_live_members({{here, "here"}});
+  office.pass(1h, restarted);
+  REQUIRE(office.directory.hosts().size() == 1);
+  office.pass(1h, restarted);
+  CHECK(office.directory.hosts().empty());
+}
+
+TEST_CASE("with forget-after, only a member that satellites use forgets those of a dead one") {
+  Office office;
+  office.forget_after(1h);
+  office.hear_from_there();
+  office.presence.set_live_members({{here, "here"}});
+  office.pass(3h);
+  REQUIRE(office.directory.hosts().size() == 1);
+  office.enrol(office.invite("s2"), 'b');
+  office.presence.on_link_up(Office::link, key('b'), "0.5.0", office.now());
+  office.pass(1h);
+  CHECK_FALSE(office.directory.hosts().contains(key('a')));
+  CHECK(office.directory.hosts().contains(key('b')));
+}
+
+TEST_CASE("with forget-after, a host that returns at the last moment stays") {
+  Office office;
+  office.forget_after(1h);
+  office.pass(80min);
+  REQUIRE(office.host('a').expiry_ms != 0);
+  office.connect();
+  office.pass(3h);
+  CHECK(office.refusal('a') == Refusal::none);
+}
+
 TEST_CASE("a forgotten host keeps its move only if the same invitation admits it again") {
   Member office;
   office.write(office.directory.set_scope(scope_with({"wages:"}, "wide")));
@@ -527,7 +566,7 @@ TEST_CASE("a forgotten host keeps its move only if the same invitation admits it
 TEST_CASE("a change of forget-after also applies to a host that is away") {
   Office office;
   office.forget_after(1h);
-  office.pass(1min);
+  office.pass(61min);
   CHECK(office.host('a').expiry_ms != 0);
   office.forget_after(0h);
   office.pass(3h);
