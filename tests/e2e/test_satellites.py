@@ -64,6 +64,16 @@ def finding(member):
     return next((one for one in findings if one["topic"] == "satellites"), None)
 
 
+def files_hold(node, text):
+    for path in node.data_dir.rglob("*"):
+        try:
+            if path.suffix in (".log", ".sst", ".blob") and text.encode() in path.read_bytes():
+                return True
+        except FileNotFoundError:
+            return True  # The file that has replaced it may be missing from this listing.
+    return False
+
+
 def first_day(office, shop):
     with checks.case("a cluster without satellites shows nothing about them"):
         assert "satellite" not in office.cli("status").stdout + office.cli("doctor").stdout
@@ -177,11 +187,17 @@ def two_offices(cluster, office, second, shop, till, fast_time):
 
     with checks.case("a satellite that is moved on another office changes its keys"):
         wait_until(lambda: "'price:' 'menu:'" in satellites(second, "scopes").partition("tills")[0], 30, "the change on both offices")
+        secret = "Zq7Xw2Kv9Jm4Ty6B"  # Compression finds no repeats in it.
+        client(office).set("menu:secret", secret)
+        await_keys(shop, "price:1", "menu:1", "menu:secret")
+        wait_until(lambda: files_hold(shop, secret), 30, "the value in the store's files")
         second.set_scope("notes", ["to:{name}:"], [office])
         contains(refused(second, "move", "s17", "notes"), "s17 will delete all keys under 'price:', 'menu:'")
         satellites(second, "move", "s17", "notes", "--yes")
         await_keys(shop, "to:s17:note")
         equal(listed(office)["s17"]["scope"], "notes")
+        wait_until(lambda: not files_hold(shop, secret), 120, "the end of the old scope in the store's files")
+        client(office).delete("menu:secret")
 
     with checks.case("a removal reaches the satellite's own office, and --expel revokes the shared invitation"):
         contains(refused(office, "remove", "till"), "--yes")
