@@ -65,8 +65,8 @@ Fleet::Fleet(const FleetOptions& options)
     host.is_behind_nat = i == 0 && options.first_tells_wrong_address;
     if (i > 0 && prng_.chance(options.behind_nat_per_100, 100)) network_.shut_in(i);
     if (options.offices > 0 && i >= options.offices) network_.shut_in(i);
-    if (options.hubs > 0)
-      host.role = i < options.hubs ? membership::Role::hub : membership::Role::spoke;
+    if (options.hubs > 0 && options.configures_spokes) host.role = membership::Role::spoke;
+    if (i < options.hubs) host.role = membership::Role::hub;
     if (i + options.tills >= options.hosts) network_.set_site(i, 0);
     Surroundings& around = *this;
     hosts_.push_back(std::make_unique<Host>(host, knobs_, timeline_, around,

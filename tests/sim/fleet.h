@@ -31,6 +31,7 @@ struct FleetOptions {
   std::size_t offices = 0;
   // If not 0: the first so many hosts are configured as hubs, and the others as spokes.
   std::size_t hubs = 0;
+  bool configures_spokes = true;  // If not, those others find their roles themselves.
   // The last so many hosts share one LAN, on which links are not metered and beacons arrive.
   std::size_t tills = 0;
   bool has_history = false;
