@@ -237,6 +237,69 @@ TEST_CASE_FIXTURE(Shop, "KI-351: after an interrupted transfer, a replacement le
   CHECK((hgetall(office) == Fields{{"b", large}}));
 }
 
+// Writes and deletes a key at the office, until its horizon has passed the present.
+void move_horizon(Fleet& fleet) {
+  const auto now_ms = fleet.host(office).node_time().ms();
+  fleet.write(office, 0);
+  fleet.run_for(125s);
+  fleet.erase(office, 0);
+  const auto has_passed = [&] { return fleet.host(office).status()->horizon.ms() > now_ms; };
+  REQUIRE(fleet.run_until(has_passed, 10min));
+}
+
+void wait_for_members(Fleet& fleet, std::size_t count) {
+  const auto is_member = [count](Host& host) {
+    return host.status()->is_current && host.node().roster().size() == count;
+  };
+  REQUIRE(
+      fleet.run_until([&] { return fleet.is_equal() && fleet.count(is_member) == count; }, 5min));
+}
+
+TEST_CASE("a host that has returned through an absent member rejoins the others") {
+  constexpr std::size_t neighbour = 3, till = 4;
+  bool is_till_first = false;
+  SUBCASE("both reach them together") {}
+  SUBCASE("it reaches them first") { is_till_first = true; }
+  Fleet fleet{{.hosts = 5, .forget_after = 60s}};
+  fleet.found(5);
+  fleet.run_for(20s);
+  for (const std::size_t key : {1U, 2U, 3U}) fleet.write(office, key);
+  fleet.run_for(10s);
+
+  fleet.split(till);
+  fleet.run_for(30s);
+  fleet.erase(till, 1);
+  fleet.write(till, 4);
+  fleet.run_for(2s);
+  const auto former = fleet.host(till).id();
+  fleet.kill(till);
+  move_horizon(fleet);
+  REQUIRE_FALSE(fleet.host(neighbour).node().roster().contains(former));
+
+  fleet.split(neighbour);
+  fleet.start(till);
+  const auto has_returned = [&] {
+    return fleet.host(till).id() != former && fleet.host(till).status()->is_current;
+  };
+  REQUIRE(fleet.run_until(has_returned, 3min));
+  fleet.run_for(1min);
+  fleet.erase(till, 2);
+  fleet.write(till, 5);
+  fleet.erase(office, 3);
+  move_horizon(fleet);
+
+  if (is_till_first) {
+    fleet.kill(neighbour);
+    fleet.split(0);
+    wait_for_members(fleet, 4);
+    fleet.start(neighbour);
+  }
+  fleet.split(0);
+  wait_for_members(fleet, 5);
+  for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
+  CHECK(fleet.count([](Host& host) { return host.status()->rescued_records > 0; }) == 0);
+}
+
 TEST_CASE("a value stays deleted although the members have received only its delete") {
   constexpr std::size_t neighbour = 3, writer = 4, deleted = 1;
   Fleet fleet{{.hosts = 5, .forget_after = 60s}};

@@ -108,6 +108,22 @@ TEST_CASE_FIXTURE(Return, "a host that has rejoined without its purge still fall
   CHECK(merge().membership_history.find(cat)->since == Hlc{60});
 }
 
+TEST_CASE_FIXTURE(Return, "a host that has returned through an absent member falls behind") {
+  constexpr NodeId eve{5}, fay{6};
+  shop.is_current = true;
+  shop.membership_history.add(*office.membership_history.find(bob));
+  for (const auto id : {eve, fay}) shop.membership_history.add({.id = id});
+  office.membership_history.add({.id = eve, .until = {20}, .newest = {25}});
+  office.membership_history.add({.id = fay});
+  const auto met = merge();
+  CHECK(met.membership_history.find(cat)->since == Hlc{60});
+  CHECK(met.membership_history.removal_reason(dan) == RemovalReason::absent);
+
+  // The office may owe its majority to that.
+  office.membership_history.forget(fay, {20}, RemovalReason::forgotten);
+  CHECK(merge_histories(shop, office).relation == Relation::separate);
+}
+
 // Dan was a member, too. It was removed both by the office and in the shop, which has its writes.
 struct TwoRemovals : Return {
   TwoRemovals() {
