@@ -300,6 +300,33 @@ TEST_CASE("a host that has returned through an absent member rejoins the others"
   CHECK(fleet.count([](Host& host) { return host.status()->rescued_records > 0; }) == 0);
 }
 
+TEST_CASE("a host that has joined an absent one leaves no stale id if it rejoins before that") {
+  constexpr std::size_t inviter = 3, till = 4;
+  Fleet fleet{{.hosts = 5, .forget_after = 60s}};
+  fleet.found(4);
+  fleet.run_for(20s);
+  fleet.split(inviter);
+  fleet.run_for(30s);
+  fleet.invite(till, inviter);
+  fleet.run_for(2min);
+  fleet.write(till, 1);
+  move_horizon(fleet);
+
+  const auto former = fleet.host(till).id();
+  fleet.rejoin(till, office);
+  fleet.split(0);
+  const auto has_both = [&] {
+    const auto& roster = fleet.host(office).node().roster();
+    return fleet.host(till).id() != former && roster.contains(fleet.host(till).id()) &&
+           roster.contains(fleet.host(inviter).id());
+  };
+  REQUIRE(fleet.run_until(has_both, 2min));
+  // Sooner than `forget_after` could remove it.
+  CHECK_FALSE(fleet.host(office).node().roster().contains(former));
+  wait_for_members(fleet, 5);
+  for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
+}
+
 TEST_CASE("a value stays deleted although the members have received only its delete") {
   constexpr std::size_t neighbour = 3, writer = 4, deleted = 1;
   Fleet fleet{{.hosts = 5, .forget_after = 60s}};
