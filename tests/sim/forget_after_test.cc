@@ -259,6 +259,41 @@ TEST_CASE("forget_after: shops remove no office, because it could not dial them 
   }
 }
 
+TEST_CASE("forget_after: a removed office returns while the other one is down") {
+  Scene scene{{.hosts = 5, .offices = 2}};
+  auto& fleet = scene.fleet;
+  const auto remove = [&](std::size_t office) {
+    const auto id = fleet.host(office).id();
+    const auto lists_it = [id](Host& host) { return host.node().roster().contains(id); };
+    REQUIRE(fleet.run_until([&] { return fleet.count(lists_it) == 0; }, 5 * limit));
+    fleet.run_for(10s);
+  };
+  const auto bring_back = [&](std::size_t office) {
+    const auto former = fleet.host(office).id();
+    fleet.start(office);
+    const auto is_back = [&] { return fleet.host(office).id() != former && fleet.is_equal(); };
+    REQUIRE(fleet.run_until(is_back, 5min));
+  };
+  fleet.kill(1);
+  remove(1);
+  fleet.kill(0);
+  SUBCASE("the shops keep running") {}
+  SUBCASE("they restart") {
+    for (const std::size_t shop : {2U, 3U, 4U}) {
+      fleet.kill(shop);
+      fleet.start(shop);
+    }
+  }
+  fleet.run_for(2min);
+  fleet.write(2, 0);
+  bring_back(1);
+
+  // Now the shops have an office, and the other one knows only the former id of that.
+  remove(0);
+  bring_back(0);
+  for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
+}
+
 TEST_CASE("forget_after: two offices forget six that have shut down") {
   Scene scene{{.hosts = 12, .offices = 8}};
   scene.shut_down({2, 3, 4, 5, 6, 7});
