@@ -598,6 +598,9 @@ void Cluster::apply(Action action) {
     case Kind::remove:
       forget(hosts_[a], action.b, stability::RemovalReason::absent);
       break;
+    case Kind::let_leave:
+      forget(hosts_[a], action.b, stability::RemovalReason::left);
+      break;
     case Kind::purge_early:
       purge_early(hosts_[a], hosts_[b]);
       break;

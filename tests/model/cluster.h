@@ -160,13 +160,14 @@ struct Action {
     remove,         // Host a removes member b as absent.
     purge_early,    // Host a is behind and full. It compares with host b, and purges if it may.
     rest,           // Host a saves its time, and then not again until it stores a record.
+    let_leave,      // Host a removes member b, which leaves. Only scripts use it.
   };
   Kind kind;
   std::uint8_t a = 0;
   std::uint8_t b = 0;
 };
 
-inline constexpr std::size_t action_kinds = 42;
+inline constexpr std::size_t action_kinds = 43;
 
 struct Copy {  // A backup.
   bool exists = false;

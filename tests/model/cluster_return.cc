@@ -35,14 +35,19 @@ core::Hlc Cluster::newest_stored(const Host& host, core::NodeId writer) const {
 void Cluster::follow(Host& host, stability::MembershipHistory membership_history) {
   const auto& own = host.stability;
   for (auto interval : membership_history.forgotten()) {
-    if (interval.reason != RemovalReason::absent) continue;
+    if (interval.reason > RemovalReason::left) continue;
     if (!host.membership_history().contains(interval.id)) continue;
     // An earlier acknowledgement of this host stays valid, so it cannot wait for its next one.
     if (interval.newest != core::Hlc{} && !core::holds(core::Guard::publish_on_removal)) continue;
     // Zero would mean that release 0.4 has removed the id.
     interval.newest = std::max(interval.until, core::Hlc{1});
     // A host that is behind may hold writes that it has yet to send.
-    if (own.is_current()) {
+    if (own.is_current() && interval.reason == RemovalReason::left) {
+      // This host may be cut off, and be removed next.
+      interval.received = own.proven_completeness();
+      interval.newest = std::max({interval.newest, interval.received,
+                                  std::min(newest_stored(host, interval.id), own.acknowledged())});
+    } else if (own.is_current()) {
       interval.received =
           std::max(core::end_of(*own.frontier_of(interval.id)), own.proven_completeness());
       interval.newest =
@@ -57,7 +62,7 @@ bool Cluster::publish(Host& host, core::Hlc up_to) {
   bool has_changed = false;
   for (auto interval : host.membership_history().forgotten()) {
     const auto stored = std::min(newest_stored(host, interval.id), up_to);
-    if (interval.reason != RemovalReason::absent || stored <= interval.newest) continue;
+    if (interval.reason > RemovalReason::left || stored <= interval.newest) continue;
     interval.newest = stored;
     auto history = host.membership_history();
     history.add(interval);

@@ -225,6 +225,25 @@ TEST_CASE("an unsent write is merged although another absent host has forgotten 
   }
 }
 
+TEST_CASE("an absent host brings back an unsent write of a host that has left") {
+  using enum Action::Kind;
+  Cluster cluster{3, 3};
+  const auto play = [&](const std::vector<Action>& way) {
+    for (const auto action : way) cluster.apply(action);
+  };
+  play({{tick_all}, {write, 2}, {sync, 2}, {repair, 1, 2}, {sync, 1}, {let_leave, 1, 3}});
+  // Host 0 hears of the removal, but does not get the write.
+  play({{meet, 0, 1}, {remove, 0, 2}});
+  for (int i = 0; i < 3; ++i) play({{tick_all}, {move_horizon, 0}});
+  REQUIRE(cluster.hosts()[0].stability.horizon() > cluster.versions().at(0).head().stamp.hlc);
+  cluster.heal(true);
+  CHECK((cluster.broken() == nullptr));
+  for (const auto& host : cluster.hosts()) {
+    CHECK(is_in(host.held, 0));
+    CHECK_FALSE(is_in(host.rescued, 0));
+  }
+}
+
 TEST_CASE("a join keeps the frontier of a member that is away") {
   using enum Action::Kind;
   Cluster cluster{4, 3};

@@ -362,53 +362,112 @@ TEST_CASE("a value stays deleted although the members have received only its del
   CHECK(fleet.host(neighbour).status()->rescued_records == 2);
 }
 
-TEST_CASE("the writes and deletes of a host that was retired at an absent site are merged") {
-  constexpr std::size_t till = 3, retired = 4;
-  bool leaves = true;
-  bool is_invited = false;
-  SUBCASE("it has left") {}
-  SUBCASE("it was forgotten") { leaves = false; }
-  SUBCASE("the site returns by invitation") { is_invited = true; }
-  Fleet fleet{{.hosts = 5, .forget_after = 60s}};
-  fleet.found(5);
-  fleet.run_for(20s);
-  fleet.write(office, 1);
-  fleet.run_for(10s);
+// The last two of five hosts are the tills of one site.
+struct Site {
+  static constexpr std::size_t till = 3;
+  static constexpr std::size_t retired = 4;
 
-  fleet.split(till);
-  fleet.run_for(30s);
-  fleet.erase(retired, 1);
-  fleet.write(retired, 2);
-  fleet.run_for(10s);
-  const auto retired_id = fleet.host(retired).id();
-  if (leaves) {
+  void found(std::size_t members) {
+    fleet.found(members);
+    fleet.run_for(20s);
+    fleet.write(office, 1);
+    fleet.run_for(10s);
+  }
+  void disconnect() {
+    fleet.split(till);
+    fleet.run_for(30s);
+  }
+  void write_offline() {
+    fleet.erase(retired, 1);
+    fleet.write(retired, 2);
+    fleet.run_for(10s);
+    retired_id = fleet.host(retired).id();
+  }
+  void wait_for_removal_on(std::size_t host) {
+    const auto is_removed = [&] { return !fleet.host(host).node().roster().contains(retired_id); };
+    REQUIRE(fleet.run_until(is_removed, 3min));
+  }
+  void leave() {
     fleet.deliver(retired, node::LocalLeave{fleet.reply_to(retired), 60s});
-  } else {
+    wait_for_removal_on(till);
+    fleet.kill(retired);
+  }
+  void forget() {
     fleet.kill(retired);
     fleet.run_for(60s);
     fleet.deliver(till, node::LocalForget{fleet.reply_to(till), core::to_text(retired_id)});
+    wait_for_removal_on(till);
   }
-  const auto is_removed = [&] { return !fleet.host(till).node().roster().contains(retired_id); };
-  REQUIRE(fleet.run_until(is_removed, 1min));
-  if (leaves) fleet.kill(retired);
+  void stay_away() {
+    const auto removed_ms = fleet.host(till).node_time().ms();
+    fleet.write(office, 0);
+    fleet.run_for(125s);
+    fleet.erase(office, 0);
+    const auto has_passed = [&] { return fleet.host(office).status()->horizon.ms() > removed_ms; };
+    REQUIRE(fleet.run_until(has_passed, 10min));
+  }
+  void check_return(bool is_invited = false) {
+    const auto former = fleet.host(till).id();
+    if (is_invited) fleet.rejoin(till, office);
+    fleet.run_for(5s);
+    fleet.split(0);
+    REQUIRE(fleet.run_until([&] { return fleet.host(till).id() != former; }, 2min));
+    const auto is_current = [](Host& host) { return host.status()->is_current; };
+    REQUIRE(
+        fleet.run_until([&] { return fleet.is_equal() && fleet.count(is_current) == 4; }, 3min));
+    CHECK(fleet.audit().empty());
+    CHECK(fleet.host(till).status()->rescued_records == 0);
+    CHECK(fleet.host(office).node().roster().return_key(retired_id).empty());
+  }
 
-  const auto removed_ms = fleet.host(till).node_time().ms();
-  fleet.write(office, 0);
-  fleet.run_for(125s);
-  fleet.erase(office, 0);
-  const auto has_passed = [&] { return fleet.host(office).status()->horizon.ms() > removed_ms; };
-  REQUIRE(fleet.run_until(has_passed, 10min));
+  Fleet fleet{{.hosts = 5, .forget_after = 60s}};
+  core::NodeId retired_id;
+};
 
-  const auto former = fleet.host(till).id();
-  if (is_invited) fleet.rejoin(till, office);
+TEST_CASE_FIXTURE(Site, "the writes and deletes of a retired till are merged") {
+  found(5);
+  disconnect();
+  write_offline();
+  bool is_invited = false;
+  SUBCASE("it has left") { leave(); }
+  SUBCASE("it was forgotten") { forget(); }
+  SUBCASE("the site returns by invitation") {
+    leave();
+    is_invited = true;
+  }
+  stay_away();
+  check_return(is_invited);
+}
+
+TEST_CASE_FIXTURE(Site, "the writes of a till that has left merge if no member knew it") {
+  found(4);
+  disconnect();
+  fleet.invite(retired, till);
+  fleet.run_for(2min);
+  write_offline();
+  leave();
+  stay_away();
+  bool is_invited = false;
+  SUBCASE("the site returns on its key") {}
+  SUBCASE("the site returns by invitation") { is_invited = true; }
+  check_return(is_invited);
+}
+
+TEST_CASE_FIXTURE(Site, "the writes of a till that has left merge if only its removal got out") {
+  found(5);
+  retired_id = fleet.host(retired).id();
+  // The members have space for the new roster, but not for the value.
+  for (const std::size_t host : {0U, 1U, 2U})
+    fleet.host(host).set_disk_size(fleet.host(host).bytes_used() + 150'000);
   fleet.run_for(5s);
-  fleet.split(0);
-  REQUIRE(fleet.run_until([&] { return fleet.host(till).id() != former; }, 2min));
-  const auto is_current = [](Host& host) { return host.status()->is_current; };
-  REQUIRE(fleet.run_until([&] { return fleet.is_equal() && fleet.count(is_current) == 4; }, 3min));
-  CHECK(fleet.audit().empty());
-  CHECK(fleet.host(till).status()->rescued_records == 0);
-  CHECK(fleet.host(office).node().roster().return_key(retired_id).empty());
+  fleet.write_large(retired, 2, 200'000);
+  fleet.run_for(5s);
+  leave();
+  wait_for_removal_on(office);
+  disconnect();
+  for (const std::size_t host : {0U, 1U, 2U}) fleet.host(host).set_disk_size({});
+  stay_away();
+  check_return();
 }
 
 TEST_CASE("a host that has replaced another at an absent site is invited with all writes") {

@@ -95,6 +95,12 @@ TEST_CASE_FIXTURE(Return, "other hosts in the roster of a returning one become m
   CHECK(merge().membership_history.contains(dan));
 }
 
+TEST_CASE_FIXTURE(Return, "a host that has joined and left an absent site has unseen writes") {
+  shop.membership_history.add(
+      {.id = dan, .until = {5}, .reason = RemovalReason::left, .newest = {10}});
+  CHECK(merge().membership_history.is_unseen({{11}, dan}));
+}
+
 TEST_CASE_FIXTURE(Return, "a returning host falls behind, even if it has become current") {
   shop.is_current = true;
   CHECK(merge().membership_history.find(cat)->since == Hlc{60});

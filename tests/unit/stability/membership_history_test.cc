@@ -23,6 +23,18 @@ TEST_CASE("members are listed in order, and a forgotten member never comes back"
   CHECK_FALSE(membership_history.covers({9}, {1}));
 }
 
+TEST_CASE("a write is unseen only if its host was absent or has left") {
+  using enum RemovalReason;
+  for (const auto reason : {absent, left, forgotten, expelled}) {
+    MembershipHistory history;
+    history.forget({2}, {10}, reason);
+    CHECK_FALSE(history.is_unseen({{30}, {2}}));  // Release 0.4 has removed it.
+    history.add({.id = {2}, .newest = {20}});
+    CHECK_FALSE(history.is_unseen({{20}, {2}}));
+    CHECK(history.is_unseen({{30}, {2}}) == (reason == absent || reason == left));
+  }
+}
+
 TEST_CASE("the hash distinguishes members and intervals") {
   MembershipHistory membership_history;
   CHECK(membership_history.hash() == 0);
