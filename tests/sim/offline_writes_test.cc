@@ -471,8 +471,8 @@ TEST_CASE_FIXTURE(Site, "the writes of a till that has left merge if only its re
 }
 
 TEST_CASE("a host that has replaced another at an absent site is invited with all writes") {
-  constexpr std::size_t retired = 3, till = 4;
-  Fleet fleet{{.hosts = 5, .forget_after = 60s}};
+  constexpr std::size_t retired = 3, till = 4, second_till = 5;
+  Fleet fleet{{.hosts = 6, .forget_after = 60s}};
   fleet.found(4);
   fleet.run_for(20s);
   fleet.write(office, 1);
@@ -482,6 +482,7 @@ TEST_CASE("a host that has replaced another at an absent site is invited with al
   fleet.split(retired);
   fleet.run_for(30s);
   fleet.invite(till, retired);
+  fleet.invite(second_till, retired);
   fleet.run_for(2min);
   fleet.erase(retired, 1);
   fleet.write(retired, 3);
@@ -493,7 +494,9 @@ TEST_CASE("a host that has replaced another at an absent site is invited with al
   fleet.kill(retired);
   fleet.erase(till, 2);
   fleet.write(till, 4);
+  fleet.write(second_till, 5);
   fleet.run_for(10s);
+  fleet.kill(second_till);
 
   const auto written_ms = fleet.host(till).node_time().ms();
   fleet.write(office, 0);

@@ -161,6 +161,38 @@ TEST_CASE("a host that had joined an absent one brings unseen writes when it is 
   CHECK(kept.membership_history().is_unseen({moved, {1}}) == is_unseen);
 }
 
+TEST_CASE("an invited host brings unseen writes of all hosts that joined its absent site") {
+  // Node 4 had joined the absent node 3, and has left. This store has also had the id 6.
+  membership::RosterContents site{
+      .entries = {entry(1), entry(2), entry(5), entry(6), entry(7), entry(8)},
+      .forgotten = {{.id = {3}, .until = moved, .reason = RemovalReason::left},
+                    {.id = {4}, .until = moved, .reason = RemovalReason::left}}};
+  site.entries[0].interval.former = {6};
+  site.entries[2].inviter = {4};
+  site.entries[4].inviter = {2};
+  site.entries[5].interval.former = {3};
+  auto options = FakeHost::options_of(1);
+  options.inviter = {4};
+  FakeHost host{options, past_with(site)};
+  host.start();
+  const auto office = membership::Roster::from(
+      {.entries = {entry(2)}, .forgotten = {{.id = {3}, .until = moved, .newest = moved}}});
+  host.deliver(Welcomed{.reply_to = host.make_reply_to(++host.tickets),
+                        .id = {9},
+                        .key = shop_key,
+                        .voucher = {},
+                        .roster = office.value().encode(),
+                        .address = "host-2:1",
+                        .is_return = true,
+                        .is_forced = true});
+  REQUIRE(host.starts_anew.size() == 1);
+  const auto kept = membership::Roster::decode(host.store.meta.at(ports::Meta::roster)).value();
+  const auto& history = kept.membership_history();
+  for (const std::uint64_t id : {1U, 5U, 6U}) CHECK(history.is_unseen({moved, {id}}));
+  CHECK_FALSE(history.is_forgotten({7}));  // A member has admitted it.
+  CHECK_FALSE(history.is_forgotten({8}));  // It returns on the key of node 3.
+}
+
 TEST_CASE("a removed host must wait until the horizon has reached its return time") {
   FakeHost early{FakeHost::options_of(1), past_with(without_shop({moved.value + 1}))};
   CHECK(early.node.readmission_of({3}).must_wait);
