@@ -193,6 +193,21 @@ TEST_CASE("an invited host brings unseen writes of all hosts that joined its abs
   CHECK_FALSE(history.is_forgotten({8}));  // It returns on the key of node 3.
 }
 
+TEST_CASE("writes that a member has stored are not unseen, even if it hears of their id later") {
+  const core::Stamp stored{{moved.value - 1}, {7}};
+  auto persisted = settled_past();
+  persisted.stored_writes.push_back(stored);
+  FakeHost host{FakeHost::options_of(1), persisted};
+  host.start();
+  const membership::RosterContents theirs{.entries = {entry(1), entry(2)},
+                                          .forgotten = {stability::never_heard_of({.id = {7}})}};
+  hear(host, introduction(2, theirs, moved));
+  host.pass(2s);
+  const auto& history = host.node.roster().membership_history();
+  CHECK(history.is_unseen({moved, {7}}));
+  CHECK_FALSE(history.is_unseen(stored));
+}
+
 TEST_CASE("a removed host must wait until the horizon has reached its return time") {
   FakeHost early{FakeHost::options_of(1), past_with(without_shop({moved.value + 1}))};
   CHECK(early.node.readmission_of({3}).must_wait);
