@@ -235,6 +235,25 @@ def greedy_neighbour(cluster, disk):
     equal(ballast.stat().st_size > size * 3 // 4, True, "most of the ballast is left")
 
 
+def rejoin_without_space(cluster, disk):
+    """A join saves a key and a secret in files of their own."""
+    a, b = cluster.nodes
+    b.redis("SET", "kept", 1)
+    cluster.wait_equal()
+    wait_until((disk.folder / "ballast").exists, 10, "the ballast")
+    old_id = b.status()["id"]
+    a.cli("cluster", "forget", b.name, "--expel", "--yes", check=True)
+    disk.fill()
+    wait_until(lambda: b.metrics()["starling_disk_full"], 10, "a full disk")
+
+    def has_joined():
+        disk.fill()
+        return b.cli("join", "--keep-data", a.invitation()).returncode == 0
+    wait_until(has_joined, 60, "the join", interval=1)
+    wait_until(lambda: not missing_or_down(b, {"kept": b"1"}), 60, "reads after the join")
+    equal(b.status()["id"] != old_id, True, "a new id")
+
+
 def popped_job(cluster, disk):
     """The disk fills between a pop and the transaction in which Celery records the job, while a producer goes on."""
     b = cluster["b"]
@@ -276,6 +295,7 @@ def main():
     cases = [
         ("a node reports its full disk, serves reads, restarts, recovers, and loses no write", play, 2),
         ("it starts although another program takes every free byte", greedy_neighbour, 2),
+        ("a removed node rejoins although its disk has no free byte", rejoin_without_space, 2),
         ("a worker can record the job that it has popped", popped_job, 2, {"queues.allow_pops": [""]}),
         ("a full node purges once a lost member is forgotten", purge_on_full_disk, 3, {"disk_full": "16MiB", "disk_tight": "20MiB"}),
         ("a node that is full of expired values frees them, and catches up by itself", drop_expired_values, 2),

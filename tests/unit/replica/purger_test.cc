@@ -229,6 +229,19 @@ TEST_CASE("on a full disk a purge may use twice what deletes of clients may") {
   CHECK(host.replica.storage.counters.purged < part * 5 / 2 + 8);
 }
 
+TEST_CASE("a purge waits while the store is out of space, and needs no free byte to go on") {
+  constexpr std::uint64_t disk_bytes = 1024 * 1024 * 1024;
+  Fixture host;
+  for (int i = 10'000; i < 11'000; ++i) host.put("k" + std::to_string(i), deleted(100));
+  host.settle();
+  host.replica.storage.on_disk_measured(DiskMeasured{0, disk_bytes, true, disk_bytes / 16});
+  host.step_to(100, 100);
+  CHECK(host.replica.storage.counters.purged == 0);
+  host.replica.storage.on_disk_measured(DiskMeasured{0, disk_bytes, false, disk_bytes / 16, 1});
+  host.settle();
+  CHECK(host.replica.storage.counters.purged > 20);
+}
+
 TEST_CASE("a record that arrives between those that are being purged is purged later") {
   Fixture host;
   host.put("a", deleted(100));

@@ -4,10 +4,13 @@
 
 #include <doctest/doctest.h>
 #include <rocksdb/db.h>
+#include <rocksdb/snapshot.h>
 
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "store/rocks_options.h"
 #include "support/records.h"
@@ -19,6 +22,12 @@ namespace {
 using testing::make_noise;
 
 constexpr std::uint64_t mebibyte = 1024 * 1024;
+constexpr std::size_t last_level = 6;
+
+// 250 of them take a mebibyte. They are ordered by their numbers, as in the purge index.
+std::string long_key(std::uint64_t number) {
+  return std::to_string(1'000'000 + number) + make_noise(4'000, number);
+}
 
 // A database with the options of one family, on a disk of 64 MiB that is short of space.
 class ShortStore {
@@ -36,6 +45,21 @@ class ShortStore {
     REQUIRE(db->Flush({}).ok());
     Reclaimer reclaimer{*db, {mebibyte, [=] { return free_bytes; }, is_cancelled_}};
     REQUIRE(reclaimer.merge(db->DefaultColumnFamily()).ok());
+  }
+  void put_long_keys(std::uint64_t begin, std::uint64_t end) {
+    for (auto number = begin; number < end; ++number)
+      REQUIRE(db->Put({}, long_key(number), "").ok());
+  }
+  void delete_long_keys(std::uint64_t begin, std::uint64_t end) {
+    REQUIRE(db->DeleteRange({}, db->DefaultColumnFamily(), long_key(begin), long_key(end)).ok());
+  }
+  // The sizes of the table files in a level, by their numbers.
+  std::map<std::uint64_t, std::uint64_t> files_at(std::size_t level) const {
+    rocksdb::ColumnFamilyMetaData found;
+    db->GetColumnFamilyMetaData(&found);
+    std::map<std::uint64_t, std::uint64_t> sizes;
+    for (const auto& file : found.levels[level].files) sizes[file.file_number] = file.size;
+    return sizes;
   }
   std::set<std::uint64_t> blob_files() const {
     rocksdb::ColumnFamilyMetaData found;
@@ -92,6 +116,45 @@ TEST_CASE("a few deletes of long keys are merged although they are spread over t
   store.merge(3 * mebibyte);
   CHECK(store.deletions() == 0);
   CHECK(store.table_bytes() < before);
+}
+
+TEST_CASE("a range delete is merged although it covers more than the free space") {
+  ShortStore store{records};
+  store.put_long_keys(0, 3'000);
+  store.merge(1024 * mebibyte);
+  store.delete_long_keys(100, 2'900);
+  store.merge(3 * mebibyte);
+  CHECK(store.deletions() == 0);
+  CHECK(store.table_bytes() < 2 * mebibyte);
+}
+
+TEST_CASE("adjacent range deletes are not merged while a snapshot needs more than the free space") {
+  ShortStore store{records};
+  store.put_long_keys(0, 3'000);
+  store.merge(1024 * mebibyte);
+  const auto before = store.files_at(last_level);
+  {
+    const rocksdb::ManagedSnapshot reader{store.db.get()};
+    for (std::uint64_t number = 0; number < 2'900; number += 100)
+      store.delete_long_keys(number, number + 100);
+    store.merge(4 * mebibyte);
+    CHECK(store.files_at(last_level) == before);
+  }
+  store.merge(4 * mebibyte);
+  CHECK(store.deletions() == 0);
+  CHECK(store.table_bytes() < mebibyte);
+}
+
+TEST_CASE("files that overlap no older ones do not keep new files from being merged") {
+  ShortStore store{records};
+  for (std::uint64_t number = 0; number < 5'000; number += 250) {
+    store.put_long_keys(number, number + 250);
+    store.merge(4 * mebibyte);
+  }
+  store.delete_long_keys(0, 5'000);
+  store.merge(4 * mebibyte);
+  CHECK(store.files_at(0).empty());
+  CHECK(store.table_bytes() < mebibyte);
 }
 
 }

@@ -244,6 +244,38 @@ TEST_CASE("deleted records give their space back, whatever their size") {
   }
 }
 
+TEST_CASE("records that were deleted before a restart give their space back") {
+  constexpr std::size_t count = 200;
+  for (const std::size_t size : {1'000, 10'000}) {
+    CAPTURE(size);
+    RocksHome home;
+    std::vector<testing::Write> changes;
+    ports::Batch removal;
+    for (std::size_t i = 0; i < count; ++i) {
+      changes.push_back(make_change(std::to_string(i), make_value(i + 1, make_noise(size, i))));
+      removal.removals.push_back({changes[i].key, changes[i].after.head});
+    }
+    REQUIRE(home.rocks().write_blocking(batch_of(changes)).has_value());
+    home.chill();
+    REQUIRE(home.rocks().write_blocking(removal).has_value());
+    home.chill();
+    REQUIRE(home.rocks().free_space(true).has_value());
+    CHECK(shrinks_below(count * size / 4, home.path()));
+  }
+}
+
+TEST_CASE("a ballast that was used up takes back the space that becomes free") {
+  const testing::TemporaryDirectory directory;
+  REQUIRE(fs::create_directory(directory.file("store")));
+  const Ballast ballast{directory.file("store")};
+  ballast.allocate();
+  const auto full = ballast.bytes();
+  REQUIRE(ballast.lend(full));
+  CHECK(ballast.drop());
+  ballast.regrow();
+  CHECK(ballast.bytes() == full);
+}
+
 TEST_CASE("only the table and blob files that the store does not use count as transient") {
   RocksHome home;
   const auto change = make_change("large", make_value(1, make_noise(100'000, 1)));
