@@ -308,6 +308,8 @@ TEST_CASE("runs with dead data that once failed keep all promises") {
   replay(10420097, 3, true);  // A returning host introduces itself while it saves the new roster.
   replay(20300045, 9, true);  // Only a full spoke needs the acknowledgements of another site.
   replay(20300242, 5, true);  // The same, with steps of 30 s on the other hosts.
+  // An absent host makes a sorted set persistent after the members have purged it as expired.
+  replay(20200177, 3, false);
 }
 
 TEST_CASE("runs with full disks in a VPN with roles that once failed keep all promises") {

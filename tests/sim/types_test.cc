@@ -178,6 +178,24 @@ TEST_CASE("only a host that is returning may extend the TTL of a purged field in
   CHECK(found(true, true, false) == Invariant::order_of_stamps);
 }
 
+TEST_CASE("an absent host's own field may stay expired only if another host has purged it") {
+  const auto found = [](std::size_t removed_on) {
+    Story story;
+    const auto write = story.run(0, {base, Act::put, field, 1});
+    story.store(1, write);
+    story.run(1, {base, Act::expire}, hash(1), 2'000);
+    story.ms = 3'000;
+    story.run(0, {base, Act::expire}, hash(1), far_ms);
+    ports::Batch purge;
+    purge.removals.push_back({write.key, write.record.head});
+    story.book.on_batch(removed_on, story.ms, purge, {});
+    story.book.note_unsent([](const core::Stamp& one) { return one.origin == stamp_of(1).origin; });
+    return story.judge({});
+  };
+  CHECK(found(1) == Exemption::field_stays_expired);
+  CHECK(found(0) == Invariant::order_of_stamps);
+}
+
 TEST_CASE("an offline write may outlive only a purged element whose writer had not seen it") {
   const auto found = [](bool is_unsent, bool is_purged, bool was_seen) {
     Story story;
