@@ -88,6 +88,10 @@ std::string text_of(const PeerRefused& refused, bool is_alone) {
   return "it gave no reason";
 }
 
+std::string rejoin_text(const PeerRefused& refused) {
+  return "found a member at " + refused.address + ": " + text_of(refused, false);
+}
+
 bool was_dialled(const PeerRefused& refused) {
   return refused.address.contains(':') && !refused.address.ends_with(']');
 }

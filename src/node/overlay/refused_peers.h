@@ -20,6 +20,8 @@ namespace starling::node {
 // other member. Anyone can claim a cluster or an id, so the text suggests joining the peer only if
 // the refusal came from a member.
 std::string text_of(const PeerRefused& refused, bool is_alone);
+// The reply to `starling cluster meet`, if the member will let this removed node return.
+std::string rejoin_text(const PeerRefused& refused);
 // Whether this node began the connection, so that the address can be dialled again.
 bool was_dialled(const PeerRefused& refused);
 

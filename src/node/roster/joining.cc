@@ -157,6 +157,7 @@ void Joining::on_refused(const PeerRefused& refused) {
       unlisted_member_.emplace(refused.peer, refused.address);
       links_.look_at(refused.address);
     }
+    if (is_staying) return end_meeting(true, rejoin_text(refused));
   }
   end_meeting(false, "no link to " + refused.address + ": " + text_of(refused, is_alone()));
 }

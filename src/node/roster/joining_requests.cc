@@ -10,6 +10,7 @@
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "membership/key_line.h"
+#include "node/overlay/refused_peers.h"
 #include "node/roster/joining.h"
 #include "node/roster/removal_texts.h"
 
@@ -121,6 +122,9 @@ void Joining::renew_after_removal(const PeerRefused& refused) {
   identity_.removed_id = options_.id;
   save_identity();
   save_address_of_refuser(refused);
+  // The reply must precede the restart.
+  if (meeting_ && meeting_->request.address == refused.address)
+    end_meeting(true, rejoin_text(refused));
   out_.after_synced(RestartProcess{
       options_.name +
           " was removed automatically, and is rejoining under a new id; it keeps its data",
