@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <iostream>
 #include <thread>
 
@@ -93,13 +94,25 @@ bool has_unknown_upstream(const api::ListedScope& scope, const Roster& roster) {
   });
 }
 
+// Whatever their scope says now: they know only the upstreams that it had at their last contact.
+void warn_about_away_satellites(Context context, const api::SatelliteList& list) {
+  const auto away = std::ranges::count_if(list.satellites, [](const api::ListedSatellite& one) {
+    return one.state == api::Presence::away;
+  });
+  if (away == 0) return;
+  context.output.note(fmt::format(
+      "warning: starling satellites list shows {} as away. A satellite that knows only this node's "
+      "address is cut off when this daemon stops; see \"Remove a running host\" in the manual",
+      plural(static_cast<std::uint64_t>(away), "satellite", "satellites")));
+}
+
 // A node of release 0.4 refuses these requests.
-void warn_if_last_upstream(Context context, Client& client, const Roster& roster,
-                           const Member& self) {
+void warn_if_upstream(Context context, Client& client, const Roster& roster, const Member& self) {
   const auto scopes = call<api::ScopeList>(client, {"STARLING", "SATELLITES", "SCOPES"});
   if (!scopes || scopes->scopes.empty()) return;
   const auto list = call<api::SatelliteList>(client, {"STARLING", "SATELLITES", "LIST"});
   if (!list) return;
+  warn_about_away_satellites(context, *list);
   for (const auto& scope : scopes->scopes) {
     if (scope.satellites == 0) continue;
     const bool is_known = is_known_upstream(self, scope, *list);
@@ -131,7 +144,7 @@ void warn_before_leave(Context context) {
         "other sites; see \"Remove a running host\" in the manual");
   }
   warn_about_absent_hosts(context, *status, *self);
-  warn_if_last_upstream(context, *client, *roster, *self);
+  warn_if_upstream(context, *client, *roster, *self);
 }
 
 // Begins the leave, and shows its progress. Returns the node's last report.
