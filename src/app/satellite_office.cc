@@ -182,6 +182,7 @@ void SatelliteOffice::enrol(transport::SatelliteApplicant applicant,
   const auto* const invitation = find_invitation(applicant.invitation);
   if (invitation == nullptr) return done(Refusal::unknown);
   if (!check_may_change()) return done(Refusal::busy);
+  observe_members(parts_.node.status(parts_.loop.now()));  // The applicant may have just left.
   auto host = directory_.admit(*invitation, core::to_hex(applicant.key), applicant.wanted_name,
                                member_names_.contains(applicant.wanted_name), circumstances());
   if (!host) {
