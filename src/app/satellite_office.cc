@@ -32,6 +32,22 @@ std::unexpected<core::Error> refuse_satellite_order(std::string why) {
   return core::fail(core::Errc::refused, std::move(why));
 }
 
+// A host that is still admitted keeps its name and scope, whatever its new invitation says.
+core::Notice admission_notice(const policy::HostDocument& host, const std::string& scope,
+                              const policy::InvitationDocument& invitation) {
+  const auto id = core::to_hex(invitation.id);
+  if (scope == invitation.scope && (invitation.name.empty() || invitation.name == host.name)) {
+    return {core::Severity::info, "satellites",
+            fmt::format("admitted the satellite {} to the scope {} with the invitation {}",
+                        host.name, scope, id)};
+  }
+  return {core::Severity::warning, "satellites",
+          fmt::format("the satellite {} keeps its name and the scope {}, although its invitation "
+                      "{} is for another name or scope, and stays open; run starling satellites "
+                      "move here, or starling join there with a new invitation",
+                      host.name, scope, id)};
+}
+
 }
 
 void SatelliteOffice::begin() {
@@ -193,6 +209,7 @@ void SatelliteOffice::enrol(transport::SatelliteApplicant applicant,
     return done(host.error());
   }
   if (enrolling_.contains(host->name)) return done(Refusal::busy);
+  const auto scope = host->secret.empty() ? host->scope : directory_.scope_of(*host);
   if (host->secret.empty()) {
     host->secret = identity::hmac_sha256(invitation->seed, applicant.key);
   } else if (host->invitation == directory_.hosts().at(host->key).invitation) {
@@ -201,12 +218,11 @@ void SatelliteOffice::enrol(transport::SatelliteApplicant applicant,
 
   enrolling_.insert(host->name);
   const auto tell = std::make_shared<decltype(done)>(std::move(done));
-  write({policy::to_document(*host)}, true, [this, host = *host, tell](bool is_durable) {
-    enrolling_.erase(host.name);
-    if (!is_durable) return (*tell)(Refusal::busy);
-    log(core::Severity::info,
-        fmt::format("admitted the satellite {} to the scope {} with the invitation {}", host.name,
-                    host.scope, core::to_hex(host.invitation)));
+  const auto notice = admission_notice(*host, scope, *invitation);
+  write({policy::to_document(*host)}, true, [this, name = host->name, notice, tell](bool is_done) {
+    enrolling_.erase(name);
+    if (!is_done) return (*tell)(Refusal::busy);
+    log(notice.severity, notice.text);
     (*tell)(Refusal::none);
   });
 }

@@ -374,8 +374,10 @@ void UpstreamService::on_enrolled(const wire::SatelliteAnswer& granted,
                           .is_new = true,
                           .keeps_data = attempt_->keeps_data};
   note_address(next, address);
-  const auto text = fmt::format("this node has enrolled as satellite {} of scope {}",
-                                granted.grant.name, granted.grant.scope.name);
+  auto text = fmt::format("this node has enrolled as satellite {} of scope {}", granted.grant.name,
+                          granted.grant.scope.name);
+  if (!attempt_->answer && enrolment_.key && enrolment_.key->hash() == attempt_->key.hash())
+    text += " (while a host is admitted, an invitation in [peers] join changes neither)";
   save(next, [this, text](const core::Result<void>& written) {
     if (!written) return give_up(written.error().detail);
     if (attempt_->answer) attempt_->answer(node::AdminResult{true, text});
