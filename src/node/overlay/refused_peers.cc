@@ -33,6 +33,17 @@ std::string advice_about_stranger(bool is_alone) {
                "invite here, then starling join there (with --keep-data if it holds keys)";
 }
 
+std::string text_of_unknown_key(const PeerRefused& refused, bool is_alone) {
+  auto text = "its key is not in the roster; " + advice_about_stranger(is_alone);
+  // A new member is a stranger here if this node has forgotten the one that vouches for it.
+  if (!is_alone && was_dialled(refused)) {
+    text +=
+        "; if the members were replaced while this host was offline, run starling invite on one of "
+        "your current members, then starling join --keep-data on this host";
+  }
+  return text;
+}
+
 }
 
 std::string text_of(const PeerRefused& refused, bool is_alone) {
@@ -49,7 +60,7 @@ std::string text_of(const PeerRefused& refused, bool is_alone) {
       return "it does not accept encrypted connections; check that a starlingd of the same release "
              "is listening there";
     case LinkRefusal::stranger:
-      if (!is_by_peer) return "its key is not in the roster; " + advice_about_stranger(is_alone);
+      if (!is_by_peer) return text_of_unknown_key(refused, is_alone);
       return is_alone ? "it does not know this node's key; to join, run starling invite there, "
                         "then starling join here (with --keep-data if this node holds keys)"
                       : "it does not know this node's key yet; if one of the two hosts cannot "
