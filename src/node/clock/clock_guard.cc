@@ -323,7 +323,7 @@ void ClockGuard::update_verdict() {
   // The restart ends the lead, so an alarm would announce a wait that does not come.
   if (shared_.replica.storage.is_renewing() || shared_.options.is_satellite) return;
   auto verdict = Verdict::in_step;
-  std::string text = "this node's clock no longer disagrees with any member's";
+  std::string text = "this node's clock no longer disagrees with any member that it hears from";
   for (const auto& [peer, heard] : heard_) {
     const auto gap = gap_to(peer);
     if (shared_.links.is_up(peer)) shared_.links.set_apart(peer, gap.has_value());
