@@ -109,7 +109,9 @@ struct UndoCounts {
   std::uint64_t elements = 0;      // That are restored.
   std::uint64_t popped_items = 0;  // That stay removed.
   std::string surplus{};           // The decimal number by which counters decrease in total.
-  STARLING_FIELDS(removes_items, keys, elements, popped_items, surplus)
+  // That satellites have uploaded in the period, and that stay.
+  Omittable<std::uint64_t> uploaded_entries{};
+  STARLING_FIELDS(removes_items, keys, elements, popped_items, surplus, uploaded_entries)
 };
 
 // Since when the history has each second, hour and day.

@@ -65,6 +65,9 @@ core::Bytes entry_payload(core::Hlc predecessor, std::span<const core::Bytes> fi
 core::Hlc predecessor_of(core::BytesView payload);
 // If the payload is truncated, returns the fields that remain. The last pair may be incomplete.
 std::vector<core::BytesView> fields_of(core::BytesView payload);
+// The fields that an upstream appends to an uploaded entry: the satellite's name, and its id there.
+inline constexpr core::BytesView sender_field = "_satellite";
+inline constexpr core::BytesView id_field = "_id";
 
 struct GroupOwner {
   core::NodeId id{};

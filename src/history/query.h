@@ -152,7 +152,7 @@ struct Restore {
 // What has happened to a key, and so what an undo does.
 enum class Outcome : std::uint8_t {
   unchanged,         // The key is already in the target state.
-  spared,            // Likewise, but for new elements: see Query::keeps_created.
+  spared,            // Likewise, but for uploads, or new elements: see Query::keeps_created.
   popped,            // Likewise, but for removed items: see Query::restores_popped.
   changed_since,     // It stays: changes that are not selected have replaced the selected ones.
   expired,           // It stays: a TTL that is not selected has passed.
@@ -173,6 +173,7 @@ struct KeyPlan {
   bool is_last = true;
   Outcome outcome = Outcome::unchanged;  // Of the whole key, in its last part.
   std::uint32_t popped_items = 0;        // They stay removed, whatever the outcome of the key.
+  std::uint32_t uploaded_entries = 0;    // They are selected, but stay.
   // For display: the string before and after the undo (see Change), and the total counter decrease.
   std::optional<Value> present{};
   std::optional<Value> wanted{};

@@ -7,6 +7,7 @@
 #include "core/assert.h"
 #include "core/guards.h"
 #include "crdt/generations.h"
+#include "crdt/stream.h"
 #include "history/limits.h"
 
 namespace starling::history {
@@ -45,6 +46,18 @@ crdt::Share share_at(const VersionChain& chain, core::Hlc up_to) {
   }
   if (const auto* const last = chain.at(moment); last && !last->has_value()) share.take_all();
   return share;
+}
+
+// Whether an upstream wrote this version of a stream's entry for a satellite. A copy that an undo
+// has restored is no upload, so that undo can be reversed.
+bool is_upload(const Item& item, const Version& version) {
+  if (item.type() != crdt::Type::stream || !version.has_value()) return false;
+  if (crdt::entry_of_name(item.name()) != version.head.stamp) return false;
+  const auto split = crdt::split_value(core::split_element(item.value.key), version.value);
+  const auto fields = crdt::fields_of(split.payload);
+  const auto count = fields.size();
+  return count >= 4 && fields[count - 4] == crdt::sender_field &&
+         fields[count - 2] == crdt::id_field;
 }
 
 // A sum of increments from the shares of one item.
@@ -102,8 +115,11 @@ class ItemPlanner {
       return one.head.tombstone ? !terms.selects(one) : !selection_.has(one.head.stamp);
     });
     write_ = item.value.last([&](const Version& one) {
-      return !terms.selects(one) && one.head.stamp >= stamp_of(floor);
+      // An upload is not a change by the upstream's clients, and is never sent again.
+      const bool stays = !terms.selects(one) || is_upload(item, one);
+      return stays && one.head.stamp >= stamp_of(floor);
     });
+    plan_.is_upload = write_ != nullptr && terms.selects(*write_);
     written_ = stamp_of(write_ ? write_ : floor);
     start_ = std::max(terms.since(), written_.hlc);
     // A call that deletes a key and writes it again takes the shares last, up to its second stamp.
@@ -154,6 +170,7 @@ class ItemPlanner {
     if (is_dropped_by_selection()) return Outcome::not_kept;
     // The selection has no effect that lasts, so any difference is the work of others.
     if (!is_replaced_ && !has_wrong_increments_ && !has_wrong_ttl_) {
+      if (plan_.is_upload) return Outcome::spared;
       const auto then = read_item(string_, item_, {terms_.since(), now_.time_ms}, node_);
       return then.value == present_.value ? Outcome::unchanged : Outcome::changed_since;
     }

@@ -72,6 +72,7 @@ struct ItemPlan {
   std::optional<Value> wanted{};
   std::optional<Restore> restore{};  // None: the item stays, and `wanted` is `present`.
   std::uint64_t valid_until_ms = 0;  // A TTL ends then, which outdates the plan. 0: never.
+  bool is_upload = false;            // A satellite's entry, which stays although it is selected.
 
   // Of an element: what it shows about the TTL of its key.
   Expiries key_expiries{};

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "crdt/generations.h"
+#include "crdt/stream.h"
 
 namespace starling::history {
 namespace {
@@ -91,7 +92,12 @@ class KeyPlanner {
       if (found.outcome != Outcome::not_kept) plan_.wanted = preview_of(found.wanted);
     }
     if (found.outcome == Outcome::popped) ++plan_.popped_items;
+    if (found.is_upload && found.wanted) ++plan_.uploaded_entries;
     if (!found.restore) return note(found.outcome);
+    // The first upload has created the stream.
+    if (survey_.has_uploads && !found.wanted && item.type() == crdt::Type::stream &&
+        item.name() == crdt::stream_marker)
+      return;
     const bool is_of_other_type = plan_.type != crdt::Type::none && plan_.type != item.type();
     // A key has one type, so an item of another type can only be removed.
     if (is_of_other_type && found.wanted) return note(Outcome::changed_since);
@@ -154,6 +160,7 @@ void survey_result(const KeyPart& part, const UndoTerms& terms, KeySurvey& surve
     if (found.outcome == Outcome::not_kept) survey.outcome = found.outcome;
     if (found.has_outlived_key_ttl) survey.has_outlived_ttl = 1;
     if (!found.wanted) return;
+    if (found.is_upload) survey.has_uploads = 1;
     if (found.present) survey.standing = std::max(survey.standing, item.type());
     // Of two types, clients read the higher one. Only its elements decide the TTL.
     if (item.type() < survey.wanted) return;

@@ -16,7 +16,8 @@ struct KeySurvey {
   crdt::Type standing = crdt::Type::none;  // That of the items which exist before and after it.
   Outcome outcome = Outcome::unchanged;    // The largest one of an item.
   std::uint8_t is_selected = 0;
-  std::uint16_t needs_ttl = 0;
+  std::uint8_t needs_ttl = 0;
+  std::uint8_t has_uploads = 0;
   std::uint8_t has_outlived_ttl = 0;
   std::uint8_t is_refilled = 0;
 

@@ -118,6 +118,8 @@ api::UndoCounts undo_counts(const std::vector<history::KeyPlan>& plans) {
   for (const auto& plan : plans) {
     if (plan.is_last) ++counts.keys.numbers[std::to_underlying(plan.outcome)];
     counts.popped_items += plan.popped_items;
+    if (plan.uploaded_entries > 0)
+      counts.uploaded_entries = counts.uploaded_entries.value_or(0) + plan.uploaded_entries;
     surplus = surplus + plan.surplus;
     for (const auto& one : plan.restores) {
       if (!core::is_element(one.key)) continue;

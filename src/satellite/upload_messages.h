@@ -16,9 +16,8 @@ namespace starling::satellite {
 
 // ---- streams ------------------------------------------------------------------------------------
 
-// The fields that the upstream appends to each entry: the satellite's name, and the entry's id.
-inline constexpr core::BytesView sender_field = "_satellite";
-inline constexpr core::BytesView id_field = "_id";
+using crdt::id_field;
+using crdt::sender_field;
 
 enum class EntryProblem : std::uint8_t { none, reserved_field, too_large };
 // Why an entry with these names and values cannot be uploaded.

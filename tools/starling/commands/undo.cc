@@ -63,7 +63,8 @@ constexpr UndoRow undo_rows[] = {
      "left alone; get --at shows the earlier values", nullptr},
     {UndoOutcome::popped_elsewhere, "another member's queues",
      "NOT restored; run this command on the member with allow_pops", nullptr},
-    {UndoOutcome::spared, "elements added", "kept because of --keep-created", nullptr},
+    {UndoOutcome::spared, "elements added", "kept because of --keep-created, or as uploads",
+     nullptr},
     {UndoOutcome::popped, "items popped or removed", "left alone; use --popped to restore them",
      nullptr},
     {UndoOutcome::unchanged, "already restored", "nothing to do", nullptr},
@@ -76,6 +77,7 @@ struct UndoTotals {
   std::uint64_t keys_read = 0;
   std::uint64_t elements = 0;
   std::uint64_t popped_items = 0;
+  std::uint64_t uploaded_entries = 0;
   long double surplus = 0;
   std::uint64_t written_until_ms = 0;
   std::vector<std::string> not_kept{};
@@ -94,6 +96,7 @@ struct UndoTotals {
     keys_read += page.keys_read.value_or(0);
     elements += counts.elements;
     popped_items += counts.popped_items;
+    uploaded_entries += counts.uploaded_entries.value_or(0);
     skips_queues |= counts.keys[UndoOutcome::popped_elsewhere] > 0;
     may_be_stale |= page.may_be_stale.value_or(false);
     removes_items |= counts.removes_items.value_or(false);
@@ -422,6 +425,10 @@ class UndoRun {
       output_.note(plural(totals_.popped_items, "list item was", "list items were") +
                    " skipped, because a pop, LREM or LTRIM may mark a finished job. To restore "
                    "such items, add --popped");
+    if (totals_.uploaded_entries > 0)
+      output_.note(plural(totals_.uploaded_entries, "stream entry is", "stream entries are") +
+                   " kept, because satellites do not upload an entry again. To remove such "
+                   "entries, use XDEL");
     if (command_.keeps_created)
       output_.note(
           "keys, fields and members created in this period are kept. To remove them as well, omit "
@@ -465,6 +472,7 @@ class UndoRun {
       object[undo_rows[at].field()] = totals_.by_row[at];
     object["elements"] = totals_.elements;
     object["popped_items"] = totals_.popped_items;
+    object["uploaded_entries"] = totals_.uploaded_entries;
     object["correction"] = totals_.correction();
     object["unavailable"] = away_;
     object["lost_writes"] = lost_writes_;
