@@ -112,6 +112,7 @@ void GapTracker::on_refused(core::NodeId id, const Span& span) {
   if (span.is_empty()) return;
   auto& writer = writer_of(id);
   writer.hole.add(span);
+  refused_up_to_ = std::max(refused_up_to_, span.up_to);
   // The last refused write may lose before repair can bring it, so its own cut is in the gap, too.
   note(id,
        {span.after, std::max(writer.heard, core::end_of({core::cut_of(span.up_to).second + 1}))});

@@ -60,6 +60,8 @@ class GapTracker {
   // A member has restarted, and may not have sent its writes up to here. They leave no gap if other
   // members have replaced them all.
   core::Hlc unsent_up_to() const { return unsent_up_to_; }
+  // The newest write whose rumour this process has refused.
+  core::Hlc refused_up_to() const { return refused_up_to_; }
 
  private:
   struct Writer {
@@ -86,6 +88,7 @@ class GapTracker {
   core::Hlc heard_of_others_;  // At the start, for the writers that the ledger does not name.
   core::Hlc caught_up_;        // The highest frontier of another member.
   core::Hlc unsent_up_to_;
+  core::Hlc refused_up_to_;
   bool is_large_ = false;
 };
 

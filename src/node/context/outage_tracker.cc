@@ -46,6 +46,10 @@ OutageTracker::OutageTracker(replica::Storage& storage, const replica::Clock& cl
   if (!ledger.outages.empty() && ledger.outages.back().cuts.end == history::Ledger::never)
     contact_ = Contact::offline;
   if (ledger.begun != history::Ledger::never) stopped_at_ = std::max(contact_at_, ledger.begun);
+  // Release 0.4 recorded no interruptions, so all of its time counts as one. A new ledger gets an
+  // empty one here, which tells it from those of that release.
+  if (ledger.interruptions.empty())
+    recorder_.edit_ledger().interruptions.push_back({{core::Cut{}, contact_at_}, {}});
 }
 
 void OutageTracker::on_contact(std::optional<core::Cut> contact, bool has_paused_link) {
@@ -80,6 +84,31 @@ void OutageTracker::on_contact(std::optional<core::Cut> contact, bool has_paused
   if (is_in_ledger) end_outage(now);
   stopped_at_.reset();
   contact_ = Contact::online;
+}
+
+// A missed write matters until it is replaced. That happens before the next comparison with its
+// writer, or a repair would bring the write.
+void OutageTracker::review_comparisons(bool is_large) {
+  const auto now = core::cut_of(clock_.hlc());
+  if (is_large) {  // It does not compare with distant members regularly.
+    all_compared_at_ = now;
+    return;
+  }
+  auto least = now;
+  for (const auto id : stability_.membership_history().members()) {
+    if (id != storage_.options.id) least = std::min(least, stability_.compared_of(id));
+  }
+  // A new roster lowers the frontiers, but the earlier comparisons remain true.
+  const auto former = std::min(all_compared_at_, now);
+  all_compared_at_ = std::max(former, least);
+
+  const bool is_overdue = former.second + limits::comparison_overdue_cuts < now.second;
+  const bool has_refused = gaps_.refused_up_to() > core::end_of(former);
+  // Such a gap ends when the node declares itself complete, which is before its repair.
+  const bool has_lost_data = std::ranges::any_of(
+      recorder_.ledger().gaps,
+      [former](const history::Gap& gap) { return !gap.writer && gap.cuts.end > former; });
+  if (is_overdue || has_refused || has_lost_data) add_interruption({former, {now.second + 1}});
 }
 
 // This cannot wait for the next cut: another link may be back by then, and hide the interruption.
@@ -133,15 +162,21 @@ void OutageTracker::end_outage(core::Cut now) {
 // This causes no write. If the process ends before the ledger is saved, the interruption of the
 // next start begins at the last contact that was saved, and so includes this one.
 void OutageTracker::note_interruption(core::Cut first) {
-  if (stability_.member_count() < 2) return;
   constexpr auto margin = limits::interruption_margin_cuts;
   const auto now = core::cut_of(clock_.hlc());
-  history::Cuts cuts{{std::max(std::min(first, now).second, margin) - margin},
-                     {now.second + margin}};
+  add_interruption(
+      {{std::max(std::min(first, now).second, margin) - margin}, {now.second + margin}});
+}
+
+void OutageTracker::add_interruption(history::Cuts cuts) {
+  if (stability_.member_count() < 2) return;
+  const auto now = core::cut_of(clock_.hlc());
+  const core::Cut end_max{now.second + limits::interruption_margin_cuts};
   auto& interruptions = recorder_.edit_ledger().interruptions;
   // After the clock was set back, this also removes the times that are still to come.
   while (!interruptions.empty() && interruptions.back().cuts.end >= cuts.first) {
     cuts.first = std::min(cuts.first, interruptions.back().cuts.first);
+    cuts.end = std::max(cuts.end, std::min(interruptions.back().cuts.end, end_max));
     interruptions.pop_back();
   }
   interruptions.push_back({cuts, {}});

@@ -15,7 +15,8 @@
 // Writes can also be missed without an outage, because a rumour log on their way has ended or has
 // dropped them. So the time around each sign of that is an interruption: a start of this node, a
 // link that is paused or ends, and a new claim about any member. These are too common to refuse an
-// undo, which only warns.
+// undo, which only warns. In a small cluster, so is a long time without a comparison with some
+// member, whatever its cause.
 
 #include <cstddef>
 #include <cstdint>
@@ -42,6 +43,8 @@ class OutageTracker {
   // Call it at each cut. `contact`: the last cut at which this node has covered a neighbour that
   // leads to the rest of the cluster. None: it is cut off.
   void on_contact(std::optional<core::Cut> contact, bool has_paused_link);
+  // Call it at each cut, too.
+  void review_comparisons(bool is_large);
   // A link is down, but may resume. `has_contact`: another one leads to the rest of the cluster.
   void on_link_paused(bool has_contact);
   // A link has ended for good, and its undelivered frames are lost.
@@ -62,6 +65,7 @@ class OutageTracker {
   void end_outage(core::Cut now);
   // Records an interruption from then until now, with a margin on both sides.
   void note_interruption(core::Cut first);
+  void add_interruption(history::Cuts cuts);
 
   replica::Storage& storage_;
   const replica::Clock& clock_;
@@ -80,6 +84,8 @@ class OutageTracker {
   core::Cut contact_at_;
   // The last saved contact of the previous process, until this one has had contact.
   std::optional<core::Cut> stopped_at_;
+  // This node has covered every member up to here. It never precedes the first review.
+  core::Cut all_compared_at_ = history::Ledger::never;
   std::uint64_t claims_replaced_ = 0;
   core::Cut link_ended_at_;      // The last call of on_link_ended().
   core::Cut running_at_;         // The last call of on_contact().

@@ -158,6 +158,7 @@ void RumourTraffic::review_gaps(bool is_last) {
     shared_.outages.on_contact(last_contact(), std::ranges::any_of(loads_.peers(), is_paused));
   auto& gaps = shared_.gaps;
   const bool is_large = neighbours_.is_large();
+  shared_.outages.review_comparisons(is_large);
   // A review visits every member, so a large cluster does it less often.
   if (is_large && !is_last && cut.second % core::limits::cuts_kept != 0) return;
   // The review counts messages that have arrived, so it is true only once they are merged.

@@ -6,13 +6,16 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <thread>
 #include <variant>
 
 #include "tools/starling/client/consent.h"
 #include "tools/starling/client/past.h"
+#include "tools/starling/client/roster.h"
 #include "tools/starling/commands/commands.h"
 #include "tools/starling/format/conflict.h"
 #include "tools/starling/format/signals.h"
@@ -37,6 +40,9 @@ struct Undo {
 constexpr std::size_t undo_names_max = 20;  // Keys that are not kept, and members that are away.
 constexpr std::uint64_t undo_near_ms =
     15'000;  // Advice may move --since back this far, out of a gap.
+// Members that are asked for a comparison need two or three seconds, and distant ones some more.
+constexpr std::chrono::seconds undo_sync_timeout{10};
+constexpr std::chrono::milliseconds undo_sync_pause{200};
 
 using api::PastErrorKind;
 using api::UndoOutcome;
@@ -128,6 +134,7 @@ class UndoRun {
 
   Outcome<Exit> run() {
     warn_of_absent_members();
+    wait_for_members();
     if (command_.allows_stale)
       output_.note(
           "--stale restores the values that this node had. This DISCARDS valid writes that other "
@@ -171,6 +178,7 @@ class UndoRun {
   // Writing begins in a new second, so that this run can be selected apart from earlier changes.
   Outcome<void> pass(bool is_dry) {
     totals_ = {};
+    totals_.may_be_stale = lacks_evidence_;
     begun_ms_ = selection_.until_ms;
     if (!is_dry || command_.is_even_changed) {
       const auto next = STARLING_TRY(past_.next_second());
@@ -365,6 +373,45 @@ class UndoRun {
     return refused;
   }
 
+  // Whether this node has evidence that it lacks no write of the member that the undo should
+  // restore. `now_ms` is not later than the node's time.
+  bool is_confirmed(const api::Member& member, std::uint64_t now_ms) const {
+    if (member.self || !member.in_roster) return true;
+    const auto& by = selection_.by;
+    const bool is_selected = by.empty() || std::ranges::contains(by, member.id);
+    const auto needed_ms = is_selected ? selection_.since_ms : selection_.until_ms;
+    if (member.equal_at.value_or(0) < needed_ms / 1000) return false;
+    // A proof may have come through other members, while a dead link holds a replaced write back.
+    const auto silent_ms = static_cast<std::uint64_t>(member.heard_ago_ms.value_or(0));
+    return !member.linked || needed_ms + silent_ms <= now_ms;
+  }
+
+  // The node notices a failure only after up to a minute, so this asks for evidence instead.
+  void wait_for_members() {
+    // The undo itself reports these failures.
+    if (past_.roster().self()->frozen || !past_.wait_for(selection_.until_ms)) return;
+    const auto deadline = std::chrono::steady_clock::now() + undo_sync_timeout;
+    for (;;) {
+      const auto next_ms = past_.next_second();
+      auto roster = ask_roster(past_.client());
+      if (!next_ms || !roster) return;
+      auto& members = roster->members;
+      std::erase_if(members, [&](const auto& one) { return is_confirmed(one, *next_ms - 1000); });
+      if (members.empty()) return;
+      const auto may_answer = [](const auto& one) { return one.is_alive() && !one.frozen; };
+      const bool may_wait =
+          std::ranges::any_of(members, may_answer) && std::chrono::steady_clock::now() < deadline;
+      // While somebody asks, the node asks the others for their roots.
+      if (!may_wait || !past_.client().ask({"STARLING", "CHECK"})) {
+        lacks_evidence_ = true;
+        return output_.note(
+            "warning: as of that time, this node is not in sync with " + escaped(members[0].name) +
+            (members.size() > 1 ? " and " + plural(members.size() - 1, "other", "others") : ""));
+      }
+      std::this_thread::sleep_for(undo_sync_pause);
+    }
+  }
+
   void warn_of_absent_members() {
     for (const auto& member : past_.roster().members) {
       if (member.self || !member.in_roster || (member.is_alive() && !member.frozen)) continue;
@@ -403,9 +450,9 @@ class UndoRun {
     // Such a write has lost a conflict, so its own host has it in the journal.
     if (totals_.may_be_stale && totals_.keys > 0)
       output_.note(
-          "warning: a member restarted or a link was down around that time, so this node may have "
-          "missed a "
-          "write that the selected changes replaced. The undo then restores an OLDER value. To "
+          "warning: a member restarted or was not in sync around that time, so this node may have "
+          "missed a write that the selected changes replaced. "
+          "The undo then restores an OLDER value. To "
           "find and recover such writes after the undo, run on each other member: starling "
           "conflicts list, then starling conflicts restore KEY");
     for (const auto& key : totals_.not_kept) output_.note("not kept: " + key);
@@ -490,6 +537,7 @@ class UndoRun {
   const Selection selection_;
   Output& output_;
   std::vector<std::string> away_;
+  bool lacks_evidence_ = false;
   UndoTotals totals_;  // Of the last pass, which has begun after `begun_ms_`.
   std::uint64_t begun_ms_ = 0;
   std::uint64_t lost_writes_ = 0;
