@@ -72,7 +72,8 @@ def moment_online(*nodes):
     def try_next():
         since = moment(*nodes)
         probe = f"undo k --since {since} --by 0123456789abcdef --dry-run"
-        return all(node.cli(*probe.split()).returncode == 0 for node in nodes) and since
+        with concurrent.futures.ThreadPoolExecutor() as pool:  # Each probe waits for comparisons.
+            return all(pool.map(lambda node: node.cli(*probe.split()).returncode == 0, nodes)) and since
 
     return wait_until(try_next, 60, "the end of all outages")
 
@@ -534,6 +535,8 @@ def three():
             since = moment(a, b, c)
             send(b, ["DEL raced", "WAIT 2 0"])
             until = moment(a, b, c)
+            # This waits for a comparison with c. Without one, the undo would wait so long that the link times out.
+            run(b, f"undo raced --since {since} --until {until} --by {b.name} --dry-run")
             cluster.partition([a.name, b.name], [c.name])
             undo = subprocess.Popen([cluster.binary("starling"), "--addr", b.socket_path, "undo", "raced", "--since", since, "--until", until,
                                      "--by", b.name, "--yes", "--timeout", TIMEOUT], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
