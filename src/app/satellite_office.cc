@@ -197,6 +197,7 @@ void SatelliteOffice::enrol(transport::SatelliteApplicant applicant,
                             std::move_only_function<void(Refusal)> done) {
   const auto* const invitation = find_invitation(applicant.invitation);
   if (invitation == nullptr) return done(Refusal::unknown);
+  presence_.on_reached(invitation->scope);
   if (!check_may_change()) return done(Refusal::busy);
   observe_members(parts_.node.status(parts_.loop.now()));  // The applicant may have just left.
   auto host = directory_.admit(*invitation, core::to_hex(applicant.key), applicant.wanted_name,

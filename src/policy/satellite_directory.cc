@@ -204,6 +204,11 @@ LinkReport SatelliteDirectory::report_about(const HostDocument& host) const {
   return found == reports_.end() ? LinkReport{} : found->second;
 }
 
+core::Hlc SatelliteDirectory::written(std::string_view key) const {
+  const auto found = records_.find(key);
+  return found == records_.end() ? core::Hlc{} : found->second.written;
+}
+
 std::optional<SatelliteDirectory::LastUpload> SatelliteDirectory::last_upload_of(
     const HostDocument& host) const {
   const auto backlog = backlogs_.find(host.name);
@@ -306,7 +311,6 @@ std::expected<HostDocument, Refusal> SatelliteDirectory::admit(const InvitationD
                       .admitted_ms = around.now_ms,
                       .invitation = invitation.id,
                       .scope = invitation.scope,
-                      .expiry_ms = scope->second.host_expiry_ms(around.now_ms),
                       .invitations = {id}};
 }
 

@@ -64,6 +64,8 @@ class SatelliteDirectory {
   // The scope that the host is in now.
   std::string scope_of(const HostDocument& host) const;
   LinkReport report_about(const HostDocument& host) const;
+  // The time of a document; zero: there is none.
+  core::Hlc written(std::string_view key) const;
   // The last upload under the host's name, since the host was admitted.
   struct LastUpload {
     core::Hlc time;

@@ -118,10 +118,6 @@ std::string_view ScopeDocument::writer_of(core::BytesView key) const {
   return {};
 }
 
-std::uint64_t ScopeDocument::host_expiry_ms(std::uint64_t now_ms) const {
-  return forget_after_ms == 0 ? 0 : (now_ms / forget_after_ms + 2) * forget_after_ms;
-}
-
 core::Result<void> check(const ScopeDocument& scope) {
   namespace limits = satellite::limits;
   const auto refuse = [](std::string why) {

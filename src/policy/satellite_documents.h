@@ -55,10 +55,7 @@ struct ScopeDocument {
   // The name of the satellite that would own this user key in this scope; empty: there is none.
   std::string_view writer_of(core::BytesView key) const;
   satellite::Scope scope_of(std::string_view satellite, core::Hlc version) const;
-  // The expiry of a host that is linked now, one to two periods ahead. It is the same for all hosts
-  // during a period, so that their renewals share their packets.
-  std::uint64_t host_expiry_ms(std::uint64_t now_ms) const;
-  // See satellite::Sender. A receipt outlasts its host, and the entries that the host keeps.
+  // See satellite::Sender. A receipt outlasts the entries that its host keeps.
   std::uint64_t receipt_ttl_ms() const {
     return forget_after_ms == 0 ? 0 : 2 * (keep_ms + forget_after_ms);
   }

@@ -19,6 +19,9 @@ constexpr pacing::BucketOptions batch_allowance{.per_second = 1, .burst = 30 * s
 // A batch is written by one call.
 constexpr std::size_t batch_documents_max = 512;
 
+// How long a host that is overdue may still return.
+std::uint64_t notice_ms(std::uint64_t period_ms) { return (period_ms + 1) / 2; }
+
 }
 
 SatellitePresence::SatellitePresence(const SatelliteDirectory& directory, core::NodeId self,
@@ -28,6 +31,8 @@ SatellitePresence::SatellitePresence(const SatelliteDirectory& directory, core::
 void SatellitePresence::on_link_up(satellite::LinkId link, const std::string& key,
                                    std::string release, core::Now now) {
   keys_[link] = key;
+  if (const auto host = directory_.hosts().find(key); host != directory_.hosts().end())
+    on_reached(directory_.scope_of(host->second));
   last_links_[key] = {{self_, SatelliteState::behind, std::move(release)}, now.instant};
   on_link_status({.link = link}, now);
 }
@@ -96,16 +101,53 @@ std::optional<LinkReport> SatellitePresence::news_about(const HostDocument& host
   return present;
 }
 
-std::uint64_t SatellitePresence::wanted_expiry_ms(const HostDocument& host, core::Now now) const {
+std::uint64_t SatellitePresence::period_ms_of(const HostDocument& host) const {
   const auto scope = directory_.scopes().find(directory_.scope_of(host));
-  if (scope == directory_.scopes().end()) return host.expiry_ms;
-  const auto latest_ms = scope->second.host_expiry_ms(static_cast<std::uint64_t>(now.wall.ms));
-  const auto own = last_links_.find(host.key);
-  if (own != last_links_.end() && own->second.report.is_linked()) return latest_ms;
-  // For a host that is away, its last upstream follows a change of the scope.
+  return scope == directory_.scopes().end() ? 0 : scope->second.forget_after_ms;
+}
+
+std::uint64_t SatellitePresence::wanted_expiry_ms(const HostDocument& host, core::Now now) const {
+  const auto period_ms = period_ms_of(host);
+  const auto now_ms = static_cast<std::uint64_t>(now.wall.ms);
+  if (const auto own = last_links_.find(host.key); own != last_links_.end()) {
+    const auto& report = own->second.report;
+    if (report.is_linked() || now_ms < report.contact_ms + period_ms) return 0;
+  }
+  // For a host that is away, its last upstream decides.
   const auto upstream = directory_.report_about(host).member;
   if (upstream != self_ && members_.contains(upstream)) return host.expiry_ms;
-  return host.expiry_ms == 0 ? latest_ms : std::min(host.expiry_ms, latest_ms);
+  if (period_ms == 0) return 0;
+  const auto latest_ms = now_ms + notice_ms(period_ms);
+  if (host.expiry_ms != 0) return std::min(host.expiry_ms, latest_ms);
+  return is_overdue(host, now) ? latest_ms : 0;
+}
+
+bool SatellitePresence::is_overdue(const HostDocument& host, core::Now now) const {
+  if (now.instant < started_ + return_after_start) return false;
+  const auto report = directory_.report_about(host);
+  // The absence begins with our report of it, which is still due.
+  if (report.member == self_ && report.is_linked()) return false;
+  // Its upstream is down, and it may have no way to reach this member.
+  const bool had_other_upstream = report.member != self_ && report.member != core::NodeId{};
+  if (had_other_upstream && !reached_scopes_.contains(directory_.scope_of(host))) return false;
+  const auto period_ms = period_ms_of(host);
+  std::uint64_t since_ms =
+      std::max(directory_.written("host/" + host.key), directory_.written("link/" + host.name))
+          .ms();
+  // The link may have lasted until its next renewal was due.
+  if (report.is_linked()) since_ms += notice_ms(period_ms);
+  return static_cast<std::uint64_t>(now.wall.ms) >= since_ms + period_ms;
+}
+
+// A member that is cut off from us may have given the host an expiry. Our write must be the later
+// one before that passes. All hosts are due together, so that their renewals share their packets.
+bool SatellitePresence::needs_renewal(const HostDocument& host, core::Now now) const {
+  const auto own = last_links_.find(host.key);
+  if (own == last_links_.end() || !own->second.report.is_linked()) return false;
+  const auto interval_ms = notice_ms(period_ms_of(host));
+  if (interval_ms == 0) return false;
+  const std::uint64_t written_ms = directory_.written("host/" + host.key).ms();
+  return written_ms / interval_ms < static_cast<std::uint64_t>(now.wall.ms) / interval_ms;
 }
 
 std::vector<SatelliteDocument> SatellitePresence::take_due_documents(core::Now now) {
@@ -121,12 +163,14 @@ std::vector<SatelliteDocument> SatellitePresence::take_due_documents(core::Now n
     // This is the usual case, and the loop visits all satellites once a second.
     if (!news && !may_forget && host->expiry_ms == 0) continue;
     if (directory_.is_removed(*host)) continue;
-    // A renewal ignores the allowance, because a late one would lose the host.
+    // The first two ignore the allowance, because a delay could lose the host.
     if (const auto expiry_ms = wanted_expiry_ms(*host, now); expiry_ms != host->expiry_ms) {
       auto renewed = *host;
       renewed.expiry_ms = expiry_ms;
       due.push_back(to_document(renewed));
       due.push_back(to_document(news.value_or(directory_.report_about(*host)), renewed));
+    } else if (needs_renewal(*host, now)) {
+      due.push_back(to_document(*host));
     } else if (news && may_report) {
       due.push_back(to_document(*news, *host));
     }

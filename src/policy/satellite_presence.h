@@ -2,10 +2,14 @@
 // Which satellites are connected to which member. A member knows its own links, and reports them to
 // the others in documents. Every member receives these, some over metered links, so a report is
 // written only when a change has lasted, and at a limited rate.
+//
+// This class also implements `--forget-after`. An expiry would pass while the office is down, too,
+// so a host's documents get one only when a running upstream finds it absent for a whole period.
 
 #include <chrono>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -38,6 +42,8 @@ class SatellitePresence {
                   core::Now now);
   void on_link_status(const satellite::LinkStatus& status, core::Now now);
   void on_link_down(satellite::LinkId link, core::Now now);
+  // A host of this scope has reached this member, even if it was refused.
+  void on_reached(const std::string& scope) { reached_scopes_.insert(scope); }
   std::size_t links() const { return keys_.size(); }
   // The names of the members that are alive, this one included. Other reports are out of date.
   void set_live_members(std::map<core::NodeId, std::string> names) { members_ = std::move(names); }
@@ -56,6 +62,9 @@ class SatellitePresence {
   // What this member would report about the host now; none: the published report can stay.
   std::optional<LinkReport> news_about(const HostDocument& host, core::Instant now) const;
   std::uint64_t wanted_expiry_ms(const HostDocument& host, core::Now now) const;
+  bool is_overdue(const HostDocument& host, core::Now now) const;
+  bool needs_renewal(const HostDocument& host, core::Now now) const;
+  std::uint64_t period_ms_of(const HostDocument& host) const;  // Zero: it is never forgotten.
 
   const SatelliteDirectory& directory_;
   core::NodeId self_;
@@ -63,6 +72,7 @@ class SatellitePresence {
   std::map<core::NodeId, std::string> members_;
   std::map<std::string, OwnLink> last_links_;      // By key. Includes those that have ended.
   std::map<satellite::LinkId, std::string> keys_;  // Of the links that are up.
+  std::set<std::string> reached_scopes_;           // Since the start.
   pacing::TokenBucket batches_;
 };
 

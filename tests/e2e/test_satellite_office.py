@@ -111,12 +111,12 @@ def diskless():
         equal((admitted(office), admitted(third)), (["kiosk", "shop"],) * 2)
         till.stop()
         shutil.rmtree(till.data_dir)
-        fast_time.wait_until(cluster, lambda: admitted(office) == admitted(third) == ["shop"], 130, "the end of kiosk")
+        fast_time.wait_until(cluster, lambda: admitted(office) == admitted(third) == ["shop"], 200, "the end of kiosk")
         till.start().wait_satellite(state="in_sync", name="kiosk")
         till.stop()
 
     with checks.case("a forgotten host that has kept its disk enrols again with the same invitation"):
-        fast_time.wait_until(cluster, lambda: admitted(office) == ["shop"], 130, "the end of kiosk")
+        fast_time.wait_until(cluster, lambda: admitted(office) == ["shop"], 200, "the end of kiosk")
         office.redis("SET", "kiosk:kiosk:note", "new")
         till.start().wait_running()
         wait_until(lambda: "has forgotten this satellite" in till.cli("doctor").stdout, 30, "the advice")
