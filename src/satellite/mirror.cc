@@ -421,10 +421,14 @@ bool Mirror::is_erasing(core::BytesView prefix) const {
 void Mirror::erase() {
   while (!state_.erasing.empty()) {
     if (!eraser_) {
+      const auto on_erased = [this](const core::Bytes& key, bool was_visible) {
+        ++records_erased_;
+        on_removed(key, was_visible);
+      };
       eraser_.emplace(
           storage_, *state_.erasing.begin(),
           Eraser::Callbacks{.is_in_scope = [this](auto key) { return state_.scope->reads(key); },
-                            .on_removed = std::bind_front(&Mirror::on_removed, this)});
+                            .on_removed = on_erased});
     }
     if (!eraser_->advance()) return;
     state_.erasing.erase(eraser_->prefix());

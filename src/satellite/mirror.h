@@ -63,6 +63,8 @@ class Mirror {
   void erase_keys(core::Bytes prefix);
   // Whether some records with this encoded prefix have yet to be removed.
   bool is_erasing(core::BytesView prefix) const;
+  // Those that have been removed in this way since the start.
+  std::uint64_t records_erased() const { return records_erased_; }
 
   // For DiffChannel. There is no link here until the upstream has replied. The other three require
   // one, and ask() requires that the last question has been answered.
@@ -141,6 +143,7 @@ class Mirror {
   bool is_merging_ = false;
   std::unique_ptr<Link> link_;
   std::optional<Eraser> eraser_;
+  std::uint64_t records_erased_ = 0;
 
   // The place in the change log of the last upstream. A new link to that process resumes there.
   std::uint64_t process_ = 0;

@@ -607,6 +607,19 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   return {};
 }
 
+core::Result<bool> RocksStore::compact_removed() {
+  STARLING_TRY(impl_->flush_all());
+  if (impl_->want->is_there) return false;
+  Reclaimer reclaimer{
+      *impl_->db, {impl_->file_bytes, [this] { return impl_->free_bytes(); }, impl_->is_ending}};
+  auto status = reclaimer.merge(impl_->families[values]);
+  if (status.ok()) status = reclaimer.rewrite(impl_->families[values]);
+  if (status.ok()) status = reclaimer.merge(impl_->families[records]);
+  if (!status.ok() && !impl_->is_ending && !impl_->want->note(status))
+    return failure(status, impl_->path);
+  return status.ok() && !reclaimer.has_left_some();
+}
+
 core::Result<ports::WriteOutcome> RocksStore::write(const ports::Batch& batch) {
   const std::unique_lock lock{impl_->writing, std::try_to_lock};
   const bool must_wait = !lock || impl_->want->is_there || impl_->is_log_full();

@@ -89,6 +89,9 @@ class RocksStore final : public ports::Store {
   // `is_urgent`, small records are only reclaimed once enough have accumulated. Also call it when
   // DiskUse::is_out_of_space is set, to wait for space and resume writing. Errors are fatal.
   core::Result<void> free_space(bool is_urgent);
+  // May block for a long time. Rewrites the files that still hold removed records, however few.
+  // False: some may be left, so call it again later. Errors are fatal.
+  core::Result<bool> compact_removed();
   // Blocks. Enforces the history's size and age limits, and shrinks it if the disk is nearly full.
   // Call it regularly; it only writes if there is something to drop or merge. Errors are fatal.
   // `is_undoing` suspends the size limit, so that an undo cannot evict the rows that it is reading.

@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "app/runtime/submit_job.h"
+#include "satellite/mirror.h"
 
 namespace starling::app {
 namespace {
@@ -20,6 +21,8 @@ constexpr std::uint64_t ample_bytes = std::uint64_t{1} << 30;
 constexpr core::Duration free_space_pause = 500ms;
 // Each call rewrites much of the store. So it waits for this long while deletes are still coming.
 constexpr core::Duration deletes_collected = 1s;
+// Before compact_erased() tries again, after a lack of space or a concurrent compaction.
+constexpr core::Duration compaction_retry_pause = 1min;
 // When the store does not answer for this long, the daemon reports itself as not alive.
 constexpr core::Duration probe_timeout = 30s;
 
@@ -49,6 +52,26 @@ void DiskMonitor::on_time() {
   const bool has_written = std::exchange(batches_seen_, batches) != batches;
   const bool is_due = parts_.loop.now().instant - probed_at_ >= idle_interval;
   if (has_written || is_due || !has_ample_space_) probe();
+  compact_erased();
+}
+
+// A thief must not find the keys of an earlier scope in a satellite's files.
+void DiskMonitor::compact_erased() {
+  const auto* const mirror = parts_.node.mirror();
+  if (mirror == nullptr || mirror->records_erased() == compacted_) return;
+  if (is_stopping_ || mirror->is_erasing("")) return;
+  if (parts_.loop.now().instant < may_compact_at_) return;
+  const auto finish = [this, erased = mirror->records_erased()](const core::Result<bool>& is_done) {
+    if (!is_done) return parts_.give_up(is_done.error());
+    if (*is_done) {
+      compacted_ = erased;
+    } else {
+      may_compact_at_ = parts_.loop.now().instant + compaction_retry_pause;
+    }
+  };
+  // Refused while the last job runs.
+  static_cast<void>(
+      submit_job(space_worker_, [this] { return parts_.store.compact_removed(); }, finish));
 }
 
 void DiskMonitor::probe() {

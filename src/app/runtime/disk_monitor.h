@@ -47,12 +47,15 @@ class DiskMonitor {
   void report(const store::DiskUse& disk);
   void trim_history();
   void free_space(std::uint64_t stale);
+  void compact_erased();
   core::WallTime trusted_time() const;
 
   Parts parts_;
   core::Instant probed_at_{};
   core::Instant out_of_space_at_{};  // The last probe that found the disk full.
   core::Instant space_rests_until_{};
+  core::Instant may_compact_at_{};
+  std::uint64_t compacted_ = 0;   // See satellite::Mirror::records_erased.
   std::uint64_t stale_seen_ = 0;  // See DiskUse::stale.
   std::uint64_t times_freed_ = 0;
   std::uint64_t batches_seen_ = 0;
