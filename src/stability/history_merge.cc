@@ -14,7 +14,7 @@ core::Hlc since(const MembershipInterval& interval, const Position& where) {
   const bool is_news = where.membership_history.find(interval.id) == nullptr;
   if (core::meets(core::Guard::late_interval, !is_news)) return interval.since;
   // It covers no record anyway, and a later beginning would keep its writes from being merged.
-  if (interval.may_return() && interval.until == core::Hlc{}) return interval.since;
+  if (interval.may_have_unseen_writes() && interval.until <= interval.since) return interval.since;
   return std::max(interval.since, where.reach);
 }
 

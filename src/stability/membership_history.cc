@@ -57,7 +57,7 @@ bool MembershipHistory::covers(core::NodeId origin, core::Hlc stamped) const {
 
 bool MembershipHistory::is_of_absent(const core::Stamp& write) const {
   const auto* const interval = find(write.origin);
-  if (interval == nullptr || !interval->may_return()) return false;
+  if (interval == nullptr || !interval->may_have_unseen_writes()) return false;
   // Before it joined, the writer was in another cluster, or its records have been judged already.
   return write.hlc > interval->since && core::holds(core::Guard::unseen_merges);
 }

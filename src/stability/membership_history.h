@@ -32,8 +32,8 @@ class MembershipHistory {
   // Whether the record was written within the interval of its origin. If so, and if a horizon has
   // passed it, every current member knew it.
   bool covers(core::NodeId origin, core::Hlc stamped) const;
-  // Whether the write was made by a member that was later removed as absent. No operator has
-  // distrusted such a host, so its deletes count however old they are.
+  // Whether the write was made by a member that was later removed as absent, or has left. No
+  // operator has distrusted such a host, so its deletes count however old they are.
   bool is_of_absent(const core::Stamp& write) const;
   // Whether, in addition, no member has ever stored it. Nobody can have deleted such a write, so it
   // may be merged even below the horizon.

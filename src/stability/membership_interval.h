@@ -32,7 +32,7 @@ struct MembershipInterval {
   core::Hlc since{};
   core::Hlc until = still;
   core::Hlc lost{};        // It has lost data stamped up to this timestamp; 0: none.
-  RemovalReason reason{};  // Has no meaning for a member. The rules for records ignore it.
+  RemovalReason reason{};  // Has no meaning for a member.
   core::NodeId former{};   // The previous id of its store in this cluster; zero: none.
 
   // The remaining fields are zero for a member. See "Hosts that return" in README.md.
@@ -48,10 +48,13 @@ struct MembershipInterval {
   constexpr bool is_retired() const {
     return !is_member() && (reason == RemovalReason::left || reason == RemovalReason::forgotten);
   }
-  // It was removed as absent, and the members have recorded what they had stored of it. Release 0.4
-  // did not record that, and would refuse the old writes that such a host brings back.
+  // It was absent or has left, and the members have recorded what they had stored of it. Release
+  // 0.4 did not record that, and would refuse the old writes that a host brings back.
+  constexpr bool may_have_unseen_writes() const {
+    return !is_member() && reason <= RemovalReason::left && newest != core::Hlc{};
+  }
   constexpr bool may_return() const {
-    return !is_member() && reason == RemovalReason::absent && newest != core::Hlc{};
+    return may_have_unseen_writes() && reason == RemovalReason::absent;
   }
   constexpr bool covers(core::Hlc stamped) const { return since < stamped && stamped <= until; }
 

@@ -815,9 +815,9 @@ stability::MembershipInterval Joining::at_removal(
   // Not `newest` itself, which may already include what the host has brought back.
   ours.newest_at_removal = std::max({ours.newest_at_removal, ours.until, stored});
 
-  // A stuck hub removes its spokes one at a time, so this node may be next. If it published writes
-  // that only it holds, they would look deleted afterwards. No purge can pass its acknowledgement,
-  // and it publishes the rest before it raises that.
+  // This node may be removed next: a stuck hub removes its spokes one at a time, and `leave` also
+  // works at a site that is cut off. Writes that only it holds must not look deleted then. No purge
+  // can pass its acknowledgement, and it publishes the rest before it raises that.
   const auto is_stuck = [](const auto& member) {
     return (member.condition & membership::condition::cannot_catch_up) != 0;
   };
@@ -825,7 +825,7 @@ stability::MembershipInterval Joining::at_removal(
                            std::ranges::any_of(members_.members().rows(), [&](const auto& member) {
                              return member.id != removed.id && is_stuck(member);
                            });
-  if (!may_be_next) return ours;
+  if (!may_be_next && removed.reason != stability::RemovalReason::left) return ours;
   const auto limit =
       std::max({storage_.stability.acknowledged(), ours.received, ours.until, core::Hlc{1}});
   ours.newest = std::max(removed.newest, std::min(ours.newest, limit));
