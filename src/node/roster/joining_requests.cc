@@ -9,6 +9,7 @@
 #include "core/guards.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
+#include "membership/images.h"
 #include "membership/key_line.h"
 #include "node/overlay/refused_peers.h"
 #include "node/roster/joining.h"
@@ -55,18 +56,34 @@ std::vector<stability::MembershipInterval> unheard_ids(const stability::Membersh
   return {};  // The store comes from another cluster.
 }
 
-// Whether `inviter` admitted the store's first id while it was cut off from the members. Had it
-// returned, merge_histories() would have removed that id as absent, too. It may have left instead.
-bool has_joined_absent_host(const stability::MembershipHistory& ours, core::NodeId id,
-                            core::NodeId inviter, const membership::Roster& there) {
-  if (!there.is_upgraded()) return false;
-  if (there.forgotten_count() >= membership::forgotten_max_for(RemovalReason::absent)) return false;
-  const auto* const own = ours.find(id);
-  if (own == nullptr || own->former || there.membership_history().find(id) != nullptr) return false;
-  // This node has been in contact with the members since, so some of them have stored its writes.
-  if (ours.removal_reason(inviter) == RemovalReason::absent) return false;
-  const auto* const removed = there.membership_history().find(inviter);
-  return removed != nullptr && removed->may_return();
+// Whether the members have removed a host as absent, and no word of that has reached `ours`.
+bool is_of_absent_site(const stability::MembershipHistory& ours, const membership::Roster& there) {
+  // The inviter may be the one that is out of date.
+  if (std::ranges::any_of(there.ids(), [&](auto id) { return ours.is_forgotten(id); }))
+    return false;
+  return std::ranges::any_of(there.membership_history().intervals(), [&](const auto& removed) {
+    return removed.may_return() && ours.find(removed.id) != nullptr &&
+           ours.removal_reason(removed.id) != RemovalReason::absent;
+  });
+}
+
+// Adds the ids that joined this node's site while it was absent. Had a host of the site returned on
+// its key, merge_histories() would have removed them as absent, too.
+void add_ids_of_absent_site(Entry& entry, core::NodeId self, const membership::Roster& ours,
+                            const membership::Roster& there) {
+  const auto& history = ours.membership_history();
+  const auto limit = membership::forgotten_max_for(RemovalReason::absent);
+  const auto is_known = [&](auto id) { return there.membership_history().find(id) != nullptr; };
+  const auto own_ids = membership::ancestors_of(history, self);
+  const bool may_list_thief = membership::has_missed_expulsion(ours, there);
+  for (const auto& [id, member] : ours.contacts()) {
+    if (there.forgotten_count() + entry.unheard_ids.size() >= limit) return;
+    if (is_known(id) || there.contains(member.inviter)) continue;
+    // A host that the members know under an earlier id returns by itself.
+    if (std::ranges::any_of(membership::ancestors_of(history, id), is_known)) continue;
+    if (may_list_thief && id != self && !own_ids.contains(id)) continue;
+    entry.unheard_ids.push_back(*history.find(id));
+  }
 }
 
 }
@@ -447,8 +464,8 @@ void Joining::on_welcomed(Welcomed&& event) {
   if (event.keeps_data && identity_.phase == Phase::entered)
     entry.unheard_ids = unheard_ids(ours, options_.id, there);
   // Unless that peer was absent itself.
-  if (event.keeps_data && has_joined_absent_host(ours, options_.id, options_.inviter, there))
-    entry.unheard_ids.push_back(*ours.find(options_.id));
+  if (event.keeps_data && there.is_upgraded() && is_of_absent_site(ours, there))
+    add_ids_of_absent_site(entry, options_.id, rosters_.newest(), there);
   const bool is_configured = !event.setting_hash.empty();
   auto stored = identity_;
   // In the same batch as the join, so that a crash cannot separate the two.
