@@ -721,7 +721,12 @@ void Joining::publish_on_removal(membership::Roster& next) const {
   if (stability::starts_from_nothing(options_.id, before, next.membership_history())) return;
   std::vector<stability::MembershipInterval> removed;
   for (const auto& interval : next.membership_history().intervals()) {
-    if (interval.newest != core::Hlc{} && rosters_.newest().contains(interval.id))
+    const auto* const known = before.find(interval.id);
+    const bool was_recorded = known != nullptr && known->newest != core::Hlc{};
+    if (interval.newest == core::Hlc{} || was_recorded) continue;
+    // One host may have brought the writes of an id long before another brings its entry.
+    const auto stored = storage_.records.stored_writes().newest(interval.id);
+    if (before.contains(interval.id) || stored > interval.newest)
       removed.push_back(at_removal(interval));
   }
   if (removed.empty()) return;
