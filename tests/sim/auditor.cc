@@ -241,7 +241,7 @@ void Auditor::check_sent(std::size_t host, const node::Frame& frame, core::Bytes
       return one.first == host ||
              std::ranges::contains(given, one.second, &ports::KeyedRecord::key);
     });
-    logbook_.add(with_excuse(check_gives(*status, given, holdings_.absent()),
+    logbook_.add(with_excuse(check_gives(*status, given, holdings_.late_writers()),
                              excuse_if(is_rotten, Exemption::corrupt_record)));
     if (plan_.is_calm && !has_repaired_values_) {
       has_repaired_values_ = !std::ranges::all_of(given, [&](const auto& one) {

@@ -39,6 +39,7 @@ class Auditor {
   Holdings::Image held_by(std::size_t host) const;
   void forget_past(std::size_t host);
   bool is_absent(core::NodeId id) const { return holdings_.absent().contains(id); }
+  bool is_late_writer(core::NodeId id) const { return holdings_.late_writers().contains(id); }
   Excuse excuse_for_new_id(std::size_t host, core::NodeId former) const;
   void excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next_disk);
   void note_discarded_disk(std::size_t host);

@@ -150,8 +150,9 @@ void Auditor::check_types(const TypedSnapshots& early) {
   // One of two copies of a disk is outside, too, although its id is that of a member.
   book.excuse_removals(
       [this](const core::Stamp& stamp) { return is_outside(stamp) || is_forked(stamp); });
-  book.note_unsent(
-      [this](const core::Stamp& stamp) { return is_absent(stamp.origin) && is_outside(stamp); });
+  book.note_unsent([this](const core::Stamp& stamp) {
+    return is_late_writer(stamp.origin) && is_outside(stamp);
+  });
   for (const auto& host : cluster_.hosts()) book.on_synced(host->index(), host->batches_written());
   const auto last = read_typed_keys();
   std::set<std::string> reported;  // What several answers show counts once.

@@ -195,9 +195,9 @@ void Auditor::note_removals(const ports::Batch& changes) {
     const auto roster = membership::Roster::decode(bytes);
     if (!roster) continue;
     for (const auto& removed : roster->membership_history().forgotten()) {
-      if (removed.reason != stability::RemovalReason::absent) continue;
-      holdings_.on_absent(removed.id);
-      typed_.book().on_absent(removed.id);
+      if (removed.reason == stability::RemovalReason::absent) holdings_.on_absent(removed.id);
+      if (removed.reason == stability::RemovalReason::left) holdings_.on_left(removed.id);
+      if (is_late_writer(removed.id)) typed_.book().on_late_writer(removed.id);
     }
   }
 }
@@ -213,7 +213,7 @@ Excuse Auditor::excuse_for_new_id(std::size_t host, core::NodeId former) const {
 void Auditor::check_rescue_list_after_absence(std::size_t host) {
   // Until it has caught up, the host may go on changing data that the members have deleted.
   const auto is_offline = [&](const core::Stamp& made) {
-    return is_absent(made.origin) || made.origin == cluster_.at(host).id();
+    return is_late_writer(made.origin) || made.origin == cluster_.at(host).id();
   };
   // The elements of these keys are marked, too, so that the operator hears of the TTL change.
   std::set<core::Bytes> with_offline_ttl;
@@ -232,14 +232,14 @@ void Auditor::check_rescue_list_after_absence(std::size_t host) {
     const bool was_pushed_before =
         incidents_.returned.count(host) > 1 && holdings_.was_stored_by_member(made);
     const bool was_seen =
-        !is_absent(made.origin) || holdings_.has_reached_members(made) || was_pushed_before;
+        !is_late_writer(made.origin) || holdings_.has_reached_members(made) || was_pushed_before;
     Excuse excuse;
     if (is_change && is_offline(made)) {
       excuse = Exemption::offline_change_listed;
     } else if (was_seen && core::is_element(listed.key) &&
                with_offline_ttl.contains(core::Bytes{core::key_for_users(listed.key)})) {
       excuse = Exemption::offline_change_listed;
-    } else if (was_seen && is_absent(made.origin)) {
+    } else if (was_seen && is_late_writer(made.origin)) {
       excuse = Exemption::interrupted_transfer;
     }
     logbook_.add({{Invariant::no_write_waits_on_rescue_list,
@@ -252,7 +252,7 @@ void Auditor::check_rescue_list_after_absence(std::size_t host) {
 // The write, or a later one of its key, is marked as unsent, and a member had stored a later write
 // of its host.
 bool Auditor::is_listed_after_transfer(const core::Bytes& key, const core::Stamp& write) {
-  if (!is_absent(write.origin)) return false;
+  if (!is_late_writer(write.origin)) return false;
   const auto stands_for_it = [&](const ports::Kept& listed) {
     const auto& made = listed.record.head.made();
     if (listed.mark != ports::Mark::unsent || !listed.key.starts_with(key)) return false;
@@ -266,8 +266,8 @@ bool Auditor::is_listed_after_transfer(const core::Bytes& key, const core::Stamp
 // Finds the consequences of a listed TTL change, or of a record that has outlived a purged delete.
 Excuse Auditor::excuse_after_absence(const Violation& violation) {
   const auto& [invariant, detail, excuse, key, stamp, other, symptom] = violation;
-  if (key.empty() || holdings_.absent().empty()) return {};
-  if (!is_typed(key) && excuse == Exemption::rescue_list && is_absent(other.origin))
+  if (key.empty() || holdings_.late_writers().empty()) return {};
+  if (!is_typed(key) && excuse == Exemption::rescue_list && is_late_writer(other.origin))
     return Exemption::offline_change_listed;
   if (excuse == Exemption::rescue_list && is_listed_after_transfer(key, stamp))
     return Exemption::interrupted_transfer;

@@ -104,7 +104,7 @@ void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Bat
 Excuse Holdings::excuse_if_unseen(const Node& node, const core::Bytes& key,
                                   const core::RecordHead& head, const core::Stamp& purged) {
   const auto made = core::is_element(key) ? head.made() : head.stamp;
-  if (!absent_.contains(made.origin) || node.ever_stored.contains(made)) return {};
+  if (!late_writers_.contains(made.origin) || node.ever_stored.contains(made)) return {};
   survivors_.insert({key, {made, purged}});
   return Exemption::outlives_purged_delete;
 }
@@ -268,11 +268,12 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const testing::Write
       excuse = excuse_if_unseen(node, change.key, head, rank.stamp);
       // A returning host brings every running TTL that its unseen writes may need. One that the
       // members had seen is no survivor, so it excuses no other violation.
-      if (core::is_ttl_record(change.key) && !head.tombstone && !absent_.empty())
+      const bool may_be_needed = !absent_.empty() || late_writers_.contains(head.stamp.origin);
+      if (core::is_ttl_record(change.key) && !head.tombstone && may_be_needed)
         excuse = Exemption::outlives_purged_delete;
       // It also brings a value that its own EXPIRE has ended, in order to end the increments of
       // that value. The record is dead, so it is no survivor either.
-      if (!excuse && has_passed(node.horizon, head) && absent_.contains(head.amended.origin))
+      if (!excuse && has_passed(node.horizon, head) && late_writers_.contains(head.amended.origin))
         excuse = Exemption::outlives_purged_delete;
       // A second returning host ends a survivor of the first with an older delete of the key.
       const auto is_of_key = [&](const auto& survivor) {
@@ -598,13 +599,14 @@ core::Hlc Holdings::newest_on_members(core::NodeId origin) const {
   core::Hlc newest;
   for (const auto& [id, node] : nodes_) {
     const auto found = node.newest_from.find(origin);
-    if (!absent_.contains(id) && found != node.newest_from.end())
+    if (id != origin && !absent_.contains(id) && found != node.newest_from.end())
       newest = std::max(newest, found->second);
   }
   return newest;
 }
 
 void Holdings::on_absent(core::NodeId node) {
+  late_writers_.insert(node);
   if (absent_.insert(node).second) newest_at_removal_[node] = newest_on_members(node);
 }
 
@@ -616,6 +618,7 @@ bool Holdings::has_reached_members(const core::Stamp& made) const {
 
 bool Holdings::was_stored_by_member(const core::Stamp& made) const {
   return std::ranges::any_of(nodes_, [&](const auto& entry) {
+    if (entry.first == made.origin) return false;
     return !absent_.contains(entry.first) && entry.second.ever_stored.contains(made);
   });
 }

@@ -72,6 +72,10 @@ class Holdings {
   // The members have removed this id as absent. What it never sent may arrive below the horizon.
   void on_absent(core::NodeId node);
   const std::set<core::NodeId>& absent() const { return absent_; }
+  // This id has left. Other hosts may bring its writes below the horizon, but it does not return.
+  void on_left(core::NodeId node) { late_writers_.insert(node); }
+  // The ids that are absent or have left.
+  const std::set<core::NodeId>& late_writers() const { return late_writers_; }
   // The node is low on disk space, so it may purge before it has caught up.
   void on_low_disk(core::NodeId node) { nodes_[node].may_purge_early = true; }
   // The disk of the node is lost for good.
@@ -180,6 +184,7 @@ class Holdings {
   std::map<core::NodeId, Node> nodes_;
   std::set<core::Bytes> with_siblings_;
   std::set<core::NodeId> accomplices_;
+  std::set<core::NodeId> late_writers_;
   std::set<core::NodeId> absent_;
   // For each of these, its newest change that a member had stored when it was removed.
   std::map<core::NodeId, core::Hlc> newest_at_removal_;

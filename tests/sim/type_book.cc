@@ -388,7 +388,7 @@ bool TypeBook::note_dropped_value(Key& key, const testing::Write& change) {
   if (write == key.entries.end()) return false;
   write->is_stubbed |= crdt::is_stub(change.key, change.after);
   if (!head.tombstone) return false;
-  if (!write->is_stubbed && !write->is_voided && !absent_.contains(head.stamp.origin)) {
+  if (!write->is_stubbed && !write->is_voided && !late_writers_.contains(head.stamp.origin)) {
     violations_.push_back({Invariant::stamps_unique, text_of(*write) + " has become a tombstone"});
   }
   write->is_voided = true;

@@ -120,9 +120,9 @@ class TypeBook {
   void set_behind(std::size_t host, bool is_behind) { behind_[host] = is_behind; }
   // The host loses all that it has stored so far.
   void on_disk_lost(std::size_t host);
-  // The members have removed this id as absent.
-  void on_absent(core::NodeId id) { absent_.insert(id); }
-  // The host has taken a new id after such a removal.
+  // The members have removed this id as absent, or it has left.
+  void on_late_writer(core::NodeId id) { late_writers_.insert(id); }
+  // The host has taken a new id after its removal as absent.
   void on_return(std::size_t host) { returned_.set(host); }
   // The host is gone for good, with its copies of other hosts' commands. Its own must survive.
   void on_discarded(std::size_t host);
@@ -254,7 +254,7 @@ class TypeBook {
   std::uint64_t latest_ms_ = 0;  // That any clock has shown.
   Hosts behind_;
   Hosts missing_value_;
-  std::set<core::NodeId> absent_;
+  std::set<core::NodeId> late_writers_;
   Hosts returned_;
   std::function<bool(Exemption)> is_allowed_ = [](Exemption) { return true; };
   bool has_accidents_ = true;
