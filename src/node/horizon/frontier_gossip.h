@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "core/ids.h"
+#include "core/limits.h"
 #include "gossip/messages.h"
 #include "node/limits.h"
 #include "stability/stability.h"
@@ -28,7 +29,9 @@ class FrontierGossip {
   // A member needs full heartbeats up to `until`. A cut far ahead is ignored, because it would keep
   // the whole cluster busy.
   void on_needed(core::Cut until, core::Cut newest, std::uint64_t step_seconds) {
-    if (until.second > newest.second + 4 * step_seconds) return;
+    // The steps of this node may be shorter than those of that member.
+    const auto step = std::max(step_seconds, core::limits::horizon_step_seconds);
+    if (until.second > newest.second + 4 * step) return;
     needed_until_ = std::max(needed_until_, until);
   }
   // This node needs full heartbeats. The cut changes once per step, so it seldom causes a message.

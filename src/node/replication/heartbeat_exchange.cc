@@ -303,9 +303,13 @@ void HeartbeatExchange::send_full_heartbeat(core::NodeId peer, core::Cut cut, bo
 
 void HeartbeatExchange::send_frontiers(core::Cut newest) {
   const auto step = storage_.stability.step_seconds();
+  // A low disk shortens the steps, but a need must outlast the pause of a metered link. Otherwise
+  // it has expired whenever the gateway of another site sends its heartbeat.
+  const auto need_step =
+      storage_.disk.is_low_on_space() ? std::max(step, core::limits::horizon_step_seconds) : step;
   // With links to all members, ordinary heartbeats usually suffice.
   if (neighbours_.needs_forwarding() ? tracker_.has_use() : tracker_.wants_frontiers())
-    frontier_gossip_.on_need(newest, step);
+    frontier_gossip_.on_need(newest, need_step);
   if (newest >= frontier_gossip_.needed_until() || storage_.stability.member_count() <= 2) return;
   auto peers = neighbours_.linked();
   // The heartbeats of a metered link carry the frontiers, unless steps are shorter than their
