@@ -275,7 +275,11 @@ void TypeBook::on_batch(std::size_t host, std::uint64_t batch, const ports::Batc
       violations_.push_back({Invariant::replacement_leaves_no_gap, text_of_key(record_key),
                              Exemption::gap_after_join});
     }
-    for (auto& entry : found->second.entries) entry.is_removed |= entry.stamp == head.stamp;
+    for (auto& entry : found->second.entries) {
+      if (entry.stamp != head.stamp) continue;
+      entry.is_removed = true;
+      entry.is_removed_elsewhere |= host != entry.host && !behind_[host];
+    }
   }
   // A stub may have become a tombstone before it reached the store.
   for (const auto& change : changes.records.all()) {

@@ -188,6 +188,8 @@ class TypeBook {
     bool is_returning = false;  // Its host was behind after a removal as absent.
     core::Stamp made{};         // Of an increment or a TTL: its own stamp.
     bool is_removed = false;    // From some store.
+    // By a current host other than its own.
+    bool is_removed_elsewhere = false;
     bool is_journaled = false;
     bool is_unsent = false;      // See note_unsent().
     bool is_stubbed = false;     // Some host has stored its element without the value.

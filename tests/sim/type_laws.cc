@@ -456,8 +456,9 @@ class TypeBook::Judge {
     const auto is_offline_ttl = [](const Entry& one) {
       return one.act == Act::expire && (one.is_unsent || one.is_returning);
     };
-    const bool was_purged = write.is_removed && !write.is_unsent && any(is_offline_ttl);
-    return (write.is_stubbed && write.is_voided) || was_purged;
+    // A write counts as unsent if the horizon had not passed it, even if the members had it.
+    const bool was_purged = write.is_unsent ? write.is_removed_elsewhere : write.is_removed;
+    return (write.is_stubbed && write.is_voided) || (was_purged && any(is_offline_ttl));
   }
 
   static std::vector<Item> scopes_of(const Entry& write) {
