@@ -35,6 +35,8 @@ inline constexpr std::chrono::seconds absence_observed_min{90};
 inline constexpr std::chrono::minutes clone_overlap_min{3};
 // Purging less than this fraction of the budget (1 MiB by default) is not worth a removal.
 inline constexpr std::uint64_t budget_per_useful_purge = 16;
+// A full host that has rejoined needs a few comparisons, 30 s apart, before it can purge early.
+inline constexpr std::chrono::minutes catch_up_grace{3};
 // By then compaction and ordinary purges have freed what they can.
 inline constexpr std::chrono::minutes stuck_timeout_min{10};
 // The doubling stops here. A host whose data never fits has used up 16 ids by then.

@@ -86,7 +86,9 @@ bool blocks_purge(const RemovalFacts& facts, const CallerAndMember& pair) {
 
   const bool is_caller_stuck = has_flags(pair.caller, condition::cannot_catch_up);
   const bool is_purge_due = do_others_suffer || facts.return_wait >= limits::stuck_timeout_min;
-  if (would_purge_help(facts, pair.member) || (is_purge_due && may_be_stuck(pair.member))) {
+  // Every full host is behind when it rejoins, and most catch up by purging early.
+  const bool seems_stuck = may_be_stuck(pair.member) && !pair.has_member_just_arrived;
+  if (would_purge_help(facts, pair.member) || (is_purge_due && seems_stuck)) {
     if (!is_caller_stuck || has_flags(pair.member, condition::behind)) return true;
     // One of two stuck members stays: the one to which the other can return, or the lower id.
     return !pair.can_caller_dial_member || pair.has_caller_lower_id;

@@ -71,6 +71,7 @@ struct CallerAndMember {
   bool can_caller_dial_anyone = false;
   bool is_member_too_far_ahead = false;  // The caller has no space for what the member has.
   bool would_purge_free_caller = false;  // Without its heads, the caller would have space again.
+  bool has_member_just_arrived = false;  // Within limits::catch_up_grace.
 };
 
 // Whether the caller, which is current, should remove the member until the others have purged.

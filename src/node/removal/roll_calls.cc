@@ -9,6 +9,7 @@
 
 #include "core/prng.h"
 #include "membership/images.h"
+#include "membership/limits.h"
 #include "node/roster/removal_texts.h"
 
 namespace starling::node {
@@ -233,6 +234,8 @@ std::vector<membership::RollEntry> RollCalls::expected_roll() const {
   };
   const auto blocks_purge = [&](core::NodeId id) {
     if (may_be_only_path(id)) return false;
+    const auto present_for = instant() - members_.members().find(id)->present_since;
+    const bool has_just_arrived = present_for < membership::limits::catch_up_grace;
     return membership::blocks_purge(known,
                                     {.caller = condition_of(self_),
                                      .member = condition_of(id),
@@ -241,7 +244,8 @@ std::vector<membership::RollEntry> RollCalls::expected_roll() const {
                                      .can_caller_dial_member = could_be_dialled(id),
                                      .can_caller_dial_anyone = can_dial_anyone,
                                      .is_member_too_far_ahead = stuck_.has_no_space_for(id),
-                                     .would_purge_free_caller = stuck_.would_purge_make_space()});
+                                     .would_purge_free_caller = stuck_.would_purge_make_space(),
+                                     .has_member_just_arrived = has_just_arrived});
   };
   std::vector<membership::RollEntry> roll;
   roll.reserve(contacts.size());

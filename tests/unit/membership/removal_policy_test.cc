@@ -118,6 +118,13 @@ TEST_CASE("removal policy: which present member makes way for a purge") {
     CHECK(blocks_purge(facts, pair));
     CHECK(accepts_removal(pair.caller, pair.member));
   }
+  SUBCASE("none that has just rejoined, and may still catch up") {
+    pair.member = full | behind | needs_purge;
+    facts = facts_with(pair.member, 33 * mib);
+    REQUIRE(blocks_purge(facts, pair));
+    pair.has_member_just_arrived = true;
+    CHECK_FALSE(blocks_purge(facts, pair));
+  }
   SUBCASE("none while the purge would wait for an absent member, unless a large cluster suffers") {
     facts.is_any_away = facts.is_large = true;
     CHECK_FALSE(blocks_purge(facts, pair));
