@@ -30,11 +30,28 @@ const MembershipInterval* known_former(core::NodeId id, const Position& from, co
   return nullptr;
 }
 
-// Whether `node` has taken a new id, and learns from `other` that its former id was absent.
+// Whether the horizon of `other` has passed the admission of `node`, because a majority has removed
+// members that `node` still counts on. One of those may have admitted it.
+bool was_admitted_by_absent(const Position& node, const Position& other) {
+  if (!node.is_current) return false;
+  if (other.horizon <= node.membership_history.find(node.self)->since) return false;
+  bool is_any_absent = false;
+  for (const auto& removed : other.membership_history.intervals()) {
+    if (removed.is_member() || !node.membership_history.contains(removed.id)) continue;
+    // By forgetting members, an operator can give a majority to both sides of a partition.
+    if (removed.reason >= RemovalReason::forgotten) return false;
+    is_any_absent |= removed.may_return();
+  }
+  return is_any_absent;
+}
+
+// Whether `node` has taken a new id, and learns from `other` that its former id was absent, or that
+// the member through which it has returned was.
 bool is_returning(const Position& node, const Position& other) {
   const auto* const former = known_former(node.self, node, other);
-  return former != nullptr && former->may_return() &&
-         node.membership_history.removal_reason(former->id) != RemovalReason::absent;
+  if (former == nullptr || !former->may_return()) return false;
+  return node.membership_history.removal_reason(former->id) != RemovalReason::absent ||
+         was_admitted_by_absent(node, other);
 }
 
 // Whether `node` is returning, and has yet to hear that `other` admits it. Once it has heard that,
