@@ -214,6 +214,29 @@ TEST_CASE("what a returning host writes before it is admitted is merged below th
   core::left_out = core::Guard::none;
 }
 
+// Host 2 has heard of the removal of host 3, but not of its own.
+TEST_CASE("a host that has returned through an absent member accepts the members' horizon") {
+  using enum Action::Kind;
+  Cluster cluster{4, 4};
+  const auto play = [&](const std::vector<Action>& way) {
+    for (const auto action : way) cluster.apply(action);
+  };
+  const auto& member = cluster.hosts()[0];
+  const auto& till = cluster.hosts()[3];
+  play({{tick_all}, {remove, 0, 4}, {meet, 0, 1}, {meet, 0, 2}, {remove, 0, 3}, {meet, 0, 1}});
+  play({{meet, 2, 3}, {inherit}, {write, 3}, {sync, 3}});
+  play({{tick_all}, {talk}, {talk}, {tick_all}, {talk}, {talk}});
+  REQUIRE(till.former == 4);
+  REQUIRE(till.stability.is_current());
+  REQUIRE(member.stability.horizon() > cluster.versions().at(0).head().stamp.hlc);
+
+  play({{meet, 0, 3}});
+  REQUIRE(member.membership_history().contains({till.id}));
+  CHECK_FALSE(till.stability.is_current());
+  CHECK(member.stability.is_current());
+  CHECK(holds_in_the_end(cluster, {}, 0));
+}
+
 TEST_CASE("an unsent write is merged although another absent host has forgotten its writer") {
   Cluster cluster{3, 3};
   for (const auto action : till_forgets_the_writer) cluster.apply(action);

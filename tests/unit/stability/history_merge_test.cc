@@ -128,6 +128,11 @@ TEST_CASE_FIXTURE(Return, "a host that has returned through an absent member fal
   // The office may owe its majority to that.
   office.membership_history.forget(fay, {20}, RemovalReason::forgotten);
   CHECK(merge_histories(shop, office).relation == Relation::separate);
+  // It may have voted for the shop's side before that removed it.
+  shop.membership_history.forget(fay, {20}, RemovalReason::absent);
+  CHECK(merge_histories(shop, office).relation == Relation::separate);
+  shop.membership_history.forget(fay, {20}, RemovalReason::forgotten);
+  CHECK(merge_histories(shop, office).relation == Relation::one);
 }
 
 // Dan was a member, too. It was removed both by the office and in the shop, which has its writes.
