@@ -37,10 +37,13 @@ bool was_admitted_by_absent(const Position& node, const Position& other) {
   if (other.horizon <= node.membership_history.find(node.self)->since) return false;
   bool is_any_absent = false;
   for (const auto& removed : other.membership_history.intervals()) {
-    if (removed.is_member() || !node.membership_history.contains(removed.id)) continue;
+    const auto* const known = node.membership_history.find(removed.id);
+    if (removed.is_member() || known == nullptr) continue;
     // By forgetting members, an operator can give a majority to both sides of a partition.
-    if (removed.reason >= RemovalReason::forgotten) return false;
-    is_any_absent |= removed.may_return();
+    constexpr auto forgotten = RemovalReason::forgotten;
+    if (removed.reason >= forgotten && (known->is_member() || known->reason < forgotten))
+      return false;
+    is_any_absent |= known->is_member() && removed.may_return();
   }
   return is_any_absent;
 }
