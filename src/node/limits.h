@@ -158,6 +158,8 @@ inline constexpr std::size_t spoke_links = 2;
 inline constexpr std::uint8_t hub_hops_max = 4;
 // A node remembers this many members that it has dialled with success, for when it lacks links.
 inline constexpr std::size_t dialled_remembered_max = 8;
+// An isolated node dials this many hubs that were removed as absent. Any one of them suffices.
+inline constexpr std::size_t absent_hubs_max = 4;
 // Deaths reported this soon after a link comes up count only as suspicions, because the peer may
 // have been isolated and concluded that all other members were dead.
 inline constexpr auto link_new_for = 10s;

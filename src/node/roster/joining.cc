@@ -29,6 +29,8 @@ constexpr core::Duration loss_pause = 10s;  // Each loss resets the frontiers of
 constexpr core::Duration save_addresses_after = 5s;
 // A joiner first tries its neighbours, or a thousand new hosts would all link to their inviter.
 constexpr core::Duration dial_inviter_after = 2s;
+// A hub that is only restarting is back by then.
+constexpr core::Duration dial_absent_hubs_after = 1min;
 
 // Why a node takes a new id if the horizon has passed what its store has acknowledged.
 constexpr auto copy_has_acknowledged = "another process is using a copy of its data directory";
@@ -84,6 +86,7 @@ void Joining::start() {
   for (const auto& [id, address] : decode_last_addresses(last_addresses_)) {
     if (id == options_.id) continue;
     if (rosters_.committed().contains(id)) links_.recall(id, address);
+    if (!rosters_.committed().return_key(id).empty()) absent_hubs_.add(id, address);
     if (may_be_removed && !rosters_.committed().membership_history().find(id))
       unlisted_member_.emplace(id, address);
   }
@@ -204,6 +207,27 @@ bool Joining::misses_member() const {
   return std::ranges::any_of(rosters_.committed().contacts(), is_missing);
 }
 
+void Joining::remember_if_hub(core::NodeId id) {
+  using membership::Role;
+  const auto* const member = roster().find(id);
+  if (member == nullptr) return;
+  const auto role = neighbours_.permanent_role_of(id);
+  // If all members have restarted since it was last seen, nobody knows its role.
+  const bool may_be_hub =
+      role == Role::unknown && members_.self().role != Role::unknown && neighbours_.has_dialled(id);
+  if (role != Role::hub && !may_be_hub) return;
+  const auto met_at = links_.met_at(id);
+  absent_hubs_.add(id, met_at.empty() ? member->address : met_at);
+}
+
+bool Joining::needs_absent_hubs() const {
+  const auto since = neighbours_.isolated_since();
+  if (!since || clock_.instant() < *since + dial_absent_hubs_after) return false;
+  // A host that has left or was forgotten must not draw them into its roster.
+  if (replica_.writer.refusal() == Refusal::left) return false;
+  return !readiness_.forgotten_by();
+}
+
 void Joining::dial_last_addresses() {
   dial_addresses_at_.reset();
   for (const auto& [id, address] : decode_last_addresses(last_addresses_)) {
@@ -231,6 +255,7 @@ core::Bytes Joining::last_addresses() const {
   }
   if (unlisted_member_ && !rosters_.committed().contains(unlisted_member_->first))
     lines.insert(address_line(unlisted_member_->first, unlisted_member_->second));
+  for (const auto& [id, address] : absent_hubs_.all()) lines.insert(address_line(id, address));
   return encode_meta_lines(lines);
 }
 
@@ -242,6 +267,7 @@ void Joining::save_address_of_refuser(const PeerRefused& refused) {
     if (id != refused.peer && rosters_.newest().contains(id))
       lines.insert(address_line(id, address));
   }
+  for (const auto& [id, address] : absent_hubs_.all()) lines.insert(address_line(id, address));
   last_addresses_ = encode_meta_lines(lines);
   storage_.records.write_meta(ports::Meta::last_addresses, core::Bytes{last_addresses_});
 }
@@ -761,6 +787,7 @@ void Joining::commit() {
 void Joining::on_committed() {
   const auto now = clock_.instant();
   discovery_.hurry(now);
+  absent_hubs_.on_roster(roster());
   if (unlisted_member_ && roster().membership_history().find(unlisted_member_->first) != nullptr) {
     links_.stop_looking(unlisted_member_->second);
     unlisted_member_.reset();
@@ -777,6 +804,7 @@ void Joining::on_committed() {
 void Joining::end_turn() {
   if (tracker_.has_found_copy()) renew_as_copy(copy_has_acknowledged);
   if (storage_.is_renewing()) return;
+  absent_hubs_.set_dialling(!absent_hubs_.all().empty() && needs_absent_hubs());
   if (storage_.has_lost() && clock_.instant() >= next_loss_at_) note_loss();
   if (replica_.has_begun() && upgrades_.check(rosters_.newest())) {
     rosters_.newest().set_upgraded();
@@ -872,6 +900,7 @@ void Joining::publish_stored_writes() {
 }
 
 void Joining::drop_member(core::NodeId id, bool closes_link) {
+  remember_if_hub(id);
   members_.forget(id);
   links_.forget(id);
   if (closes_link && (links_.is_up(id) || rosters_.committed().contains(id))) {

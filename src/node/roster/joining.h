@@ -22,6 +22,7 @@
 #include "node/horizon/horizon_tracker.h"
 #include "node/overlay/discovery.h"
 #include "node/overlay/neighbours.h"
+#include "node/roster/absent_hubs.h"
 #include "node/roster/readiness_tracker.h"
 #include "node/roster/roster_store.h"
 #include "node/roster/upgrade_tracker.h"
@@ -199,6 +200,9 @@ class Joining {
   void drop_member(core::NodeId id, bool closes_link = true);
 
   bool misses_member() const;
+  // Call it before the claim and the addresses of a removed member are dropped.
+  void remember_if_hub(core::NodeId id);
+  bool needs_absent_hubs() const;
   // The roster with the addresses where members were met: announced ones may be unreachable.
   membership::RosterContents roster_as_met(membership::PartSet parts) const;
   // Notes where the peer has met the members that are new to this node.
@@ -252,6 +256,7 @@ class Joining {
   // The member that has reported this node's removal, if the old roster has never heard of it. Its
   // address is dialled until this node has returned.
   std::optional<std::pair<core::NodeId, membership::Address>> unlisted_member_;
+  AbsentHubs absent_hubs_{links_};
   std::optional<core::Instant> save_addresses_at_;
   std::optional<core::Instant> dial_addresses_at_;
   std::set<core::NodeId> apart_;  // Nodes with a separate membership history.
