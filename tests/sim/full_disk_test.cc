@@ -235,8 +235,8 @@ TEST_CASE("the only hub of a VPN recovers when it is full") {
   disks.wait_for_recovery(30min);
 }
 
-// Without it, the others could neither purge nor let it return.
-TEST_CASE("a full member that is the only path between the others removes them") {
+// The others could neither purge nor let it return. It stays full instead (KI-455).
+TEST_CASE("a full member is not removed if it is the only path between the others") {
   std::size_t hubs = 0;
   SUBCASE("no host has a role") {}
   SUBCASE("only the office has one, so the shops become hubs") { hubs = 1; }
@@ -253,10 +253,12 @@ TEST_CASE("a full member that is the only path between the others removes them")
   fleet.run_for(1min);
   disks.fill(0, 1, Garbage::tombstones);
   disks.write_live(1, 100);
-  const auto office = fleet.host(0).id();
   fleet.start(3);
-  disks.wait_for_recovery(30min);
-  CHECK(fleet.host(0).id() == office);
+  fleet.run_for(20min);
+  for (std::size_t host = 0; host < fleet.size(); ++host)
+    CHECK(fleet.host(host).node().roster().forgotten_count() == 0);
+  fleet.host(0).set_disk_size({});
+  disks.check_recovery(10min);
 }
 
 TEST_CASE("the only office keeps its shops if another program has filled its disk") {

@@ -146,6 +146,21 @@ bool RollCalls::could_be_dialled(core::NodeId id) const {
   return role == membership::Role::hub || neighbours_.is_large() || neighbours_.has_dialled(id);
 }
 
+// The members that stay must reach each other, or they could never purge.
+bool RollCalls::may_be_only_path(core::NodeId id) const {
+  using membership::Role;
+  if (neighbours_.is_large()) return false;
+  const bool is_spoke = neighbours_.permanent_role_of(id) == Role::spoke;
+  const auto may_lie_behind = [&](core::NodeId other) {
+    if (other == self_ || other == id || !seems_present(other)) return false;
+    if (shared_.links.is_up(other) || neighbours_.is_spared(other)) return false;
+    if (members_.self().role != Role::hub || neighbours_.linked().size() <= 1) return true;
+    // A spoke that loses its hub dials the others, and any spoke can connect two hubs.
+    return !is_spoke && neighbours_.permanent_role_of(other) == Role::hub;
+  };
+  return std::ranges::any_of(std::views::keys(joining_.roster().contacts()), may_lie_behind);
+}
+
 // A member may come and go between two ticks.
 void RollCalls::on_changed(const membership::Changed& change) {
   if (is_on() && seems_present(change.id)) absences_.on_seen(change.id, shared_.clock.hlc());
@@ -222,16 +237,6 @@ std::vector<membership::RollEntry> RollCalls::expected_roll() const {
     if ((condition_of(id) & membership::condition::behind) != 0) return false;
     return id != self_ && seems_present(id) && could_be_dialled(id);
   });
-  // Without roles, a member may be the only path between the others, which could then never purge.
-  const bool is_partial_mesh = !neighbours_.is_large() && !neighbours_.seems_meshed() &&
-                               members_.self().role == membership::Role::unknown;
-  const auto may_be_only_path = [&](core::NodeId id) {
-    return is_partial_mesh &&
-           std::ranges::any_of(std::views::keys(contacts), [&](core::NodeId other) {
-             if (other == self_ || other == id || !seems_present(other)) return false;
-             return !shared_.links.is_up(other) && !neighbours_.is_spared(other);
-           });
-  };
   const auto blocks_purge = [&](core::NodeId id) {
     if (may_be_only_path(id)) return false;
     const auto present_for = instant() - members_.members().find(id)->present_since;

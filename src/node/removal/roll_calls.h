@@ -83,6 +83,8 @@ class RollCalls {
   bool is_overdue(core::NodeId id, const membership::RemovalFacts& facts) const;
   bool could_dial_us(core::NodeId id) const;
   bool could_be_dialled(core::NodeId id) const;
+  // Whether this node might lose contact with a third member if it removed this one.
+  bool may_be_only_path(core::NodeId id) const;
   // The result that the failure detector predicts.
   std::vector<membership::RollEntry> expected_roll() const;
   membership::RosterChanges changes_after(membership::Roll roll) const;
