@@ -74,6 +74,9 @@ def scale_down(cluster):
     with checks.case("one member forgets three that have handed over at shutdown"):
         stop_until_removed(a, d, c, b)
 
+    with checks.case("forget warns before it asks, because another absent host may hold unsent deletes"):
+        contains(a.cli("cluster", "forget", b.name).stderr, "2 other absent hosts", "--yes")
+
     with checks.case("a removed host refuses another cluster with the same token, and then returns to its own"):
         wipe(d)
         d.start(peers__seeds=[d.peer_address], peers__founders=[d.name]).wait_ready()
