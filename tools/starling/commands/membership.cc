@@ -217,7 +217,23 @@ void warn_about_satellites(Context context) {
       "remove each host in starling satellites list, and invite your own again with --name");
 }
 
+// The old writes of a forgotten id go to a rescue list, whichever host brings them (KI-536).
+void warn_before_forget(Context context, const std::string& member) {
+  const auto status = call<api::Status>(context.access, {"STARLING", "STATUS"});
+  if (!status || !status->absent) return;
+  const auto others = std::ranges::count_if(*status->absent, [&](const api::AbsentHost& host) {
+    return host.name != member && host.id != member;
+  });
+  if (others == 0) return;
+  context.output.note(fmt::format(
+      "warning: starling status lists {}. If one shares a site with {}, let it return first; "
+      "otherwise the deletes that only this site has seen can be undone",
+      plural(static_cast<std::uint64_t>(others), "other absent host", "other absent hosts"),
+      escaped(member)));
+}
+
 Outcome<Exit> run(const Forget& command, Context context) {
+  if (!command.is_expulsion) warn_before_forget(context, command.member);
   const auto again = "starling cluster forget " + escaped(command.member) +
                      (command.is_expulsion ? " --expel" : "");
   STARLING_TRY(ask_first(command.is_sure, "forgetting a member", again));
