@@ -7,6 +7,8 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <limits>
+#include <mutex>
 #include <system_error>
 
 namespace starling::store {
@@ -17,6 +19,8 @@ namespace fs = std::filesystem;
 constexpr std::uint64_t ballast_bytes_max = std::uint64_t{16} * 1024 * 1024;
 constexpr std::uint64_t share_of_disk = 16;     // At most this part of a small disk.
 constexpr std::uint64_t free_space_factor = 4;  // Multiple of its size that must be free.
+
+std::mutex ballast_resizing;  // Several objects may stand for one file.
 
 fs::path file_in(const std::string& directory) { return fs::path{directory} / "ballast"; }
 
@@ -71,7 +75,11 @@ class BorrowingFileSystem final : public rocksdb::FileSystemWrapper {
                                     std::unique_ptr<rocksdb::FSWritableFile>* result,
                                     rocksdb::IODebugContext* context) override {
     auto status = target()->NewWritableFile(name, options, result, context);
-    if (!status.ok() || !ballast_.is_beside(name)) return status;
+    if (!ballast_.is_beside(name)) return status;
+    // On some file systems even an empty file needs space.
+    while (status.IsNoSpace() && ballast_.lend(log_allocation_bytes))
+      status = target()->NewWritableFile(name, options, result, context);
+    if (!status.ok()) return status;
     const auto step = name.ends_with(".log") ? log_allocation_bytes : disk_block_bytes;
     *result = std::make_unique<BorrowingFile>(std::move(*result), ballast_, step);
     return status;
@@ -129,26 +137,33 @@ bool Ballast::grow_to(std::uint64_t size) const {
 
 // If the file system cannot reserve, there is no ballast.
 void Ballast::allocate() const {
-  const std::scoped_lock lock{resizing_};
+  const std::scoped_lock lock{ballast_resizing};
   const auto full = full_bytes();
-  if (bytes() < full && measure().free_bytes >= free_space_factor * full && !grow_to(full)) drop();
+  if (bytes() >= full || measure().free_bytes < free_space_factor * full) return;
+  std::error_code error;
+  if (!grow_to(full) && !has_lent_) fs::remove(file_in(directory_), error);
 }
 
 bool Ballast::lend(std::uint64_t wanted) const {
-  const std::scoped_lock lock{resizing_};
+  const std::scoped_lock lock{ballast_resizing};
   const auto size = bytes();
   std::error_code error;
   fs::resize_file(file_in(directory_), size - std::min(size, wanted), error);
+  if (!error) has_lent_ = true;
   return size > 0 && !error;
 }
 
 void Ballast::regrow() const {
-  const std::scoped_lock lock{resizing_};
+  const std::scoped_lock lock{ballast_resizing};
   const auto more = std::min(lent_bytes(), measure().free_bytes);
   if (more > 0) grow_to(bytes() + more);
 }
 
 bool Ballast::drop() const {
+  if (has_lent_) {
+    lend(std::numeric_limits<std::uint64_t>::max());
+    return true;
+  }
   std::error_code error;
   return fs::remove(file_in(directory_), error);
 }

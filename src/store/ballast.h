@@ -3,9 +3,9 @@
 // Another program may consume any space that is freed, so the store borrows only what its next
 // write needs, and returns the space from deleted files to the ballast.
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <string>
 
 #include "ports/history.h"
@@ -19,7 +19,9 @@ namespace starling::store {
 struct DiskUse {
   std::uint64_t free_bytes = 0;   // For us, without the superuser's reserve.
   std::uint64_t total_bytes = 0;  // 0: unknown.
-  bool is_out_of_space = false;   // The disk has refused a write, a flush or a compaction.
+  // The disk has refused a write, a flush or a compaction, or has too little space left to merge
+  // further deletes.
+  bool is_out_of_space = false;
   // Space is available again, but RocksDB has not resumed. The process must be restarted.
   bool is_stuck = false;
   // The free space that the store needs to flush, compact and delete.
@@ -40,7 +42,8 @@ class Ballast {
   DiskUse measure() const;
   // Blocks. Gives the file its full size, if the disk has several times as much free.
   void allocate() const;
-  // Blocks. Deletes the file; false if there was none.
+  // Blocks. Frees all its space; false if there was no file. The file is deleted, and so does not
+  // regrow, if nothing has borrowed from it: some file systems do not allocate in advance.
   bool drop() const;
   // Blocks. Shrinks the file by up to `bytes`; false if nothing is left.
   bool lend(std::uint64_t bytes) const;
@@ -57,7 +60,7 @@ class Ballast {
   bool grow_to(std::uint64_t size) const;
 
   std::string directory_;
-  mutable std::mutex resizing_;
+  mutable std::atomic<bool> has_lent_ = false;
 };
 
 // Wraps `env` so that the files beside `ballast` borrow from it. Both must outlive the result.

@@ -1,8 +1,10 @@
 #include "store/reclaim.h"
 
 #include <rocksdb/db.h>
+#include <rocksdb/iterator.h>
 #include <rocksdb/metadata.h>
 #include <rocksdb/options.h>
+#include <rocksdb/snapshot.h>
 #include <rocksdb/sst_partitioner.h>
 #include <sys/stat.h>
 
@@ -66,6 +68,76 @@ std::uint64_t bytes_of_overlap(const rocksdb::SstFileMetaData& file, const Files
     if (do_overlap(file, other)) bytes += other.size;
   }
   return bytes;
+}
+
+// The keys and the size of all these files together. There is at least one.
+rocksdb::SstFileMetaData as_one(const Files& files) {
+  auto all = files.front();
+  all.size = bytes_of(files);
+  for (const auto& file : files) {
+    all.smallestkey = std::min(all.smallestkey, file.smallestkey);
+    all.largestkey = std::max(all.largestkey, file.largestkey);
+  }
+  return all;
+}
+
+// Groups the files of a level below level 0. Where range deletes continue in the next file, both
+// files have the same key at their ends, and RocksDB compacts them only together.
+std::vector<Files> groups_at(const rocksdb::ColumnFamilyMetaData& found, int level) {
+  std::vector<Files> groups;
+  for (const auto& file : files_at(found, level)) {
+    if (groups.empty() || !do_overlap(groups.back().back(), file)) groups.emplace_back();
+    groups.back().push_back(file);
+  }
+  return groups;
+}
+
+// `files` of `level`, and those that RocksDB adds when it compacts them into `to_level`. The levels
+// in between have none of their keys.
+Files inputs_of(const rocksdb::ColumnFamilyMetaData& found, Files files, int level, int to_level) {
+  if (to_level == level) return files;
+  const auto span = as_one(files);
+  for (const auto& group : groups_at(found, to_level)) {
+    if (do_overlap(span, as_one(group))) files.insert(files.end(), group.begin(), group.end());
+  }
+  return files;
+}
+
+// Whether `snapshot` may see a record of `file` as deleted or replaced by a file that is not among
+// the `inputs` of a compaction into `to_level`. That compaction would copy the record.
+bool is_overlaid(const rocksdb::ColumnFamilyMetaData& found, const Files& inputs, int to_level,
+                 const rocksdb::SstFileMetaData& file, const rocksdb::Snapshot& snapshot) {
+  for (int level = 0; level <= to_level; ++level) {
+    for (const auto& other : files_at(found, level)) {
+      if (other.smallest_seqno > snapshot.GetSequenceNumber() || !do_overlap(file, other)) continue;
+      if (!std::ranges::contains(inputs, other.file_number, &rocksdb::SstFileMetaData::file_number))
+        return true;
+    }
+  }
+  return false;
+}
+
+// Blocks. The size of the records that `snapshot` sees in the key range of `file`, up to its size.
+std::uint64_t visible_bytes(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family,
+                            const rocksdb::SstFileMetaData& file,
+                            const rocksdb::Snapshot& snapshot) {
+  constexpr std::uint64_t entry_overhead_bytes = 16;
+  const auto end_key = file.largestkey + '\0';
+  const rocksdb::Slice end{end_key};
+  rocksdb::ReadOptions options;
+  options.snapshot = &snapshot;
+  options.iterate_upper_bound = &end;
+  options.fill_cache = false;
+  const std::unique_ptr<rocksdb::Iterator> cursor{db.NewIterator(options, family)};
+  std::uint64_t bytes = 0;
+  for (cursor->Seek(file.smallestkey); cursor->Valid() && bytes < file.size; cursor->Next())
+    bytes += cursor->key().size() + cursor->value().size() + entry_overhead_bytes;
+  return cursor->status().ok() ? std::min(bytes, file.size) : file.size;
+}
+
+// An estimate. RocksDB may not have counted the entries of a file yet.
+std::uint64_t bytes_of_deletes(const rocksdb::SstFileMetaData& file) {
+  return file.num_entries == 0 ? file.size : file.size * file.num_deletions / file.num_entries;
 }
 
 struct Overlap {
@@ -191,30 +263,59 @@ std::uint64_t transient_bytes(rocksdb::DB& db) {
 }
 
 struct Reclaimer::Compaction {
-  std::vector<std::string> files;
+  Files files;  // The oldest or the newest ones of level 0, or a whole group of another level.
+  int level;
   int to_level;
-  std::uint64_t space;       // What the new files may take before the old ones are removed.
-  std::uint64_t file_bytes;  // Of each new file.
+  std::uint64_t file_bytes;               // Of each new file.
   std::vector<std::string> boundaries{};  // A new file also begins at each of these keys.
 };
 
-Reclaimer::Reclaimer(rocksdb::DB& db, Options options) : db_{db}, options_{std::move(options)} {}
+Reclaimer::Reclaimer(rocksdb::DB& db, Options options)
+    : db_{db}, options_{std::move(options)}, flushed_{db.GetSnapshot()} {}
+
+Reclaimer::~Reclaimer() { db_.ReleaseSnapshot(flushed_); }
 
 // Small steps, even if there is space for large ones: others write meanwhile.
 std::uint64_t Reclaimer::space_for_step() const {
   return std::min(options_.free_bytes() / free_space_share, compaction_bytes(options_.file_bytes));
 }
 
-bool Reclaimer::has_space_for(std::uint64_t bytes) const {
-  return bytes <= options_.free_bytes() / 4 * 3;
+// The new files are written before the old ones are removed.
+bool Reclaimer::has_space_for(rocksdb::ColumnFamilyHandle* family, const Compaction& step) const {
+  const auto space = options_.free_bytes() / 4 * 3;
+  const auto found = describe(db_, family);
+  const auto inputs = inputs_of(found, step.files, step.level, step.to_level);
+  if (bytes_of(inputs) <= space) return true;
+  // A range delete cannot be divided, and may cover any number of files. But these are not copied.
+  if (step.to_level == 0 || has_older_snapshot()) return false;
+  const bool keeps_deletes = overlap_below(found, step.to_level, as_one(inputs)).has_value();
+  std::uint64_t bytes = 0;
+  for (const auto& file : inputs) {
+    const bool is_unknown = file.largest_seqno > flushed_->GetSequenceNumber() ||
+                            is_overlaid(found, inputs, step.to_level, file, *flushed_);
+    auto copied = is_unknown ? file.size : visible_bytes(db_, family, file, *flushed_);
+    if (keeps_deletes) copied += bytes_of_deletes(file);
+    bytes += std::min(copied, file.size);
+    if (bytes > space) return false;
+  }
+  return true;
+}
+
+// A compaction copies the deleted records that such a snapshot sees.
+bool Reclaimer::has_older_snapshot() const {
+  std::uint64_t oldest = 0;
+  db_.GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &oldest);
+  return oldest < flushed_->GetSequenceNumber();
 }
 
 rocksdb::Status Reclaimer::compact_step(rocksdb::ColumnFamilyHandle* family,
                                         const Compaction& step) {
-  if (options_.is_cancelled || !has_space_for(step.space)) {
+  if (options_.is_cancelled || !has_space_for(family, step)) {
     has_left_some_ = true;
     return rocksdb::Status::OK();
   }
+  std::vector<std::string> names;
+  for (const auto& file : step.files) names.push_back(file.relative_filename);
   rocksdb::CompactionOptions chosen;
   chosen.output_file_size_limit = step.file_bytes;
   // By default the level decides, but RocksDB knows none above its base level.
@@ -222,7 +323,7 @@ rocksdb::Status Reclaimer::compact_step(rocksdb::ColumnFamilyHandle* family,
   const auto partitioner = db_.GetOptions(family).sst_partitioner_factory;
   STARLING_ASSERT(partitioner != nullptr);
   static_cast<PartitionerFactory&>(*partitioner).set(step.boundaries);
-  auto status = db_.CompactFiles(chosen, family, step.files, step.to_level);
+  auto status = db_.CompactFiles(chosen, family, names, step.to_level);
   if (!is_taken(status)) return status;
   has_left_some_ = true;
   return rocksdb::Status::OK();
@@ -252,21 +353,18 @@ rocksdb::Status Reclaimer::merge_newest(rocksdb::ColumnFamilyHandle* family) {
     const auto& files = files_at(found, 0);  // The newest first.
     if (files.empty() || files.size() >= left) return rocksdb::Status::OK();
     left = files.size();
-    Compaction step{{}, *level_below(found, 0), 0, options_.file_bytes};
+    Compaction step{{}, 0, *level_below(found, 0), options_.file_bytes};
     const auto space = space_for_step();
+    std::uint64_t bytes = 0;
     for (const auto& file : std::views::reverse(files)) {
-      if (!step.files.empty() && step.space + file.size > space) break;
-      step.files.push_back(file.relative_filename);
-      step.space += file.size;
+      if (!step.files.empty() && bytes + file.size > space) break;
+      step.files.push_back(file);
+      bytes += file.size;
     }
     // There may be no space to rewrite a large level at once. Above it, files can be merged one by
     // one.
     const auto below = bytes_of(files_at(found, step.to_level));
-    if (step.to_level > 1 && (below > step.space || !has_space_for(step.space + below))) {
-      --step.to_level;
-    } else {
-      step.space += below;
-    }
+    if (step.to_level > 1 && (below > bytes || !has_space_for(family, step))) --step.to_level;
     if (auto status = compact_step(family, step); !status.ok()) return status;
   }
 }
@@ -275,15 +373,13 @@ rocksdb::Status Reclaimer::merge_newest(rocksdb::ColumnFamilyHandle* family) {
 rocksdb::Status Reclaimer::split(rocksdb::ColumnFamilyHandle* family, int level) {
   const auto found = describe(db_, family);
   const auto space = space_for_step();
-  for (const auto& file : files_at(found, level)) {
+  for (const auto& group : groups_at(found, level)) {
+    const auto file = as_one(group);
     const auto overlap = overlap_below(found, level, file);
-    if (!overlap) continue;
-    if (file.size + overlap->bytes <= space || file.num_entries == 1) continue;
+    if (!overlap || file.size + overlap->bytes <= space) continue;
+    if (group.size() == 1 && file.num_entries == 1) continue;
     // Dividing by size is not enough, because a few deletes can span the whole store.
-    const Compaction step{{file.relative_filename},
-                          level,
-                          file.size,
-                          std::max(space / 2, split_file_bytes_min),
+    const Compaction step{group, level, level, std::max(space / 2, split_file_bytes_min),
                           boundaries_in(file, files_at(found, overlap->level), space / 2)};
     if (step.boundaries.empty() && file.size <= step.file_bytes) continue;
     if (auto status = compact_step(family, step); !status.ok()) return status;
@@ -294,13 +390,18 @@ rocksdb::Status Reclaimer::split(rocksdb::ColumnFamilyHandle* family, int level)
 // A file without anything to drop stays as it is: rewriting the whole store takes many seconds, and
 // deletes wait meanwhile.
 rocksdb::Status Reclaimer::merge_down(rocksdb::ColumnFamilyHandle* family, int level) {
-  const auto files = files_at(describe(db_, family), level);
-  for (const auto& file : files) {
-    const auto overlap = overlap_below(describe(db_, family), level, file);
-    if (!overlap && file.num_deletions == 0) continue;
-    const auto to = overlap.value_or(Overlap{level, 0});
-    const Compaction step{
-        {file.relative_filename}, to.level, file.size + to.bytes, options_.file_bytes};
+  for (const auto& group : groups_at(describe(db_, family), level)) {
+    const auto found = describe(db_, family);
+    Compaction step{group, level, level, options_.file_bytes};
+    const auto has_deletes = [](const auto& file) { return file.num_deletions > 0; };
+    if (const auto overlap = overlap_below(found, level, as_one(group))) {
+      step.to_level = overlap->level;
+    } else if (level == 1) {
+      // Level 0 cannot be divided, so its files may need the whole of level 1 rewritten.
+      step.to_level = static_cast<int>(found.levels.size()) - 1;
+    } else if (std::ranges::none_of(group, has_deletes)) {
+      continue;
+    }
     if (auto status = compact_step(family, step); !status.ok()) return status;
   }
   return rocksdb::Status::OK();
@@ -327,12 +428,9 @@ rocksdb::Status Reclaimer::rewrite_oldest(rocksdb::ColumnFamilyHandle* family, d
   return with_blobs_rewritten(family, share, [&] {
     rocksdb::Status status;
     const auto found = describe(db_, family);
-    for (const auto& level : found.levels) {
-      for (const auto& file : level.files) {
-        if (status.ok() && level.level > 0) {
-          status = compact_step(
-              family, {{file.relative_filename}, level.level, file.size, options_.file_bytes});
-        }
+    for (int level = 1; level < static_cast<int>(found.levels.size()); ++level) {
+      for (const auto& group : groups_at(found, level)) {
+        if (status.ok()) status = compact_step(family, {group, level, level, options_.file_bytes});
       }
     }
     return status;

@@ -17,6 +17,7 @@
 namespace rocksdb {
 class ColumnFamilyHandle;
 class DB;
+class Snapshot;
 class SstPartitionerFactory;
 class Status;
 }
@@ -38,8 +39,11 @@ class Reclaimer {
     const std::atomic<bool>& is_cancelled;
   };
 
-  // All arguments outlive this.
+  // All arguments outlive this. What has been written so far must be flushed before the first step.
   Reclaimer(rocksdb::DB& db, Options options);
+  ~Reclaimer();
+  Reclaimer(const Reclaimer&) = delete;
+  Reclaimer& operator=(const Reclaimer&) = delete;
 
   // Both functions block, and skip steps for which the disk has no space.
   rocksdb::Status merge(rocksdb::ColumnFamilyHandle* family);
@@ -56,7 +60,8 @@ class Reclaimer {
   rocksdb::Status split(rocksdb::ColumnFamilyHandle* family, int level);
   rocksdb::Status merge_down(rocksdb::ColumnFamilyHandle* family, int level);
   std::uint64_t space_for_step() const;
-  bool has_space_for(std::uint64_t bytes) const;
+  bool has_space_for(rocksdb::ColumnFamilyHandle* family, const Compaction& step) const;
+  bool has_older_snapshot() const;
   rocksdb::Status compact_step(rocksdb::ColumnFamilyHandle* family, const Compaction& step);
   rocksdb::Status rewrite_oldest(rocksdb::ColumnFamilyHandle* family, double share);
   rocksdb::Status with_blobs_rewritten(rocksdb::ColumnFamilyHandle* family, double share,
@@ -64,6 +69,7 @@ class Reclaimer {
 
   rocksdb::DB& db_;
   Options options_;
+  const rocksdb::Snapshot* const flushed_;  // All that it sees is in table files.
   bool has_left_some_ = false;
 };
 

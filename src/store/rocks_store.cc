@@ -108,6 +108,7 @@ struct RocksStore::Impl {
   std::atomic<std::uint64_t> stale_values = 0;  // Those that lie apart.
   std::atomic<std::uint64_t> stale_records = 0;
   std::atomic<std::uint64_t> stale_rescued = 0;
+  std::atomic<bool> has_left_some = false;  // The last call of free_space() could not finish.
   bool is_short = false;         // RocksDB does not compact by itself: see update_compaction_mode.
   std::uint64_t file_bytes = 0;  // See file_bytes_on().
   std::atomic<bool> is_nearly_full = false;  // An append to the log may fail.
@@ -160,6 +161,7 @@ struct RocksStore::Impl {
   bool is_stuck(const DiskUse& use) const;
   std::uint64_t needed_bytes() const;
   bool is_much_stale() const;
+  bool is_exhausted() const;
   void update_compaction_mode(const DiskUse& use);
   core::Result<void> flush_all();
   core::Result<void> await_space();
@@ -476,7 +478,7 @@ rocksdb::Status Impl::resume() {
 // A start replays the log into memtables and writes these to the disk, so it needs space for them.
 bool Impl::is_stuck(const DiskUse& use) const {
   const auto needed = memory.memtables->memory_usage() + free_bytes_to_resume;
-  const bool has_free_space = use.total_bytes == 0 || use.free_bytes >= needed;
+  const bool has_free_space = use.total_bytes == 0 || use.free_bytes + ballast.bytes() >= needed;
   const auto since = resumes_since.load();
   return has_free_space && since != std::chrono::steady_clock::time_point{} &&
          std::chrono::steady_clock::now() - since > resume_timeout;
@@ -538,6 +540,10 @@ bool Impl::is_much_stale() const {
   return stale_records > entries / stale_share;
 }
 
+// Deletes that cannot be merged only take space. They must leave half of the ballast for the node's
+// own state and for restarts.
+bool Impl::is_exhausted() const { return has_left_some && free_bytes() < ballast.lent_bytes(); }
+
 // A compaction of RocksDB may need more space than there is. It would use up the disk, fail, and
 // begin again. So free_space() does all of them while space is short, and then first ends its work:
 // RocksDB would begin with the same files, and take much space for them.
@@ -585,12 +591,17 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   const bool has_long_log =
       impl_->ballast.lent_bytes() > 0 && impl_->log_bytes() >= free_bytes_to_resume;
   const auto stale_rescued = impl_->stale_rescued.exchange(0);
-  if (!has_values && !has_records && !has_long_log && stale_rescued == 0) return {};
+  if (!has_values && !has_records && !has_long_log && stale_rescued == 0) {
+    impl_->has_left_some = false;
+    return {};
+  }
   const auto stale_values = impl_->stale_values.exchange(0);
   const auto stale_records = has_records ? impl_->stale_records.exchange(0) : 0;
-  STARLING_TRY(impl_->flush_all());
+  std::unique_lock lock{impl_->writing};  // A batch is counted as stale before it is written.
   Reclaimer reclaimer{
       *impl_->db, {impl_->file_bytes, [this] { return impl_->free_bytes(); }, impl_->is_ending}};
+  lock.unlock();
+  STARLING_TRY(impl_->flush_all());
   rocksdb::Status status;
   if (has_values) status = reclaimer.merge(impl_->families[values]);
   if (has_values && status.ok()) status = reclaimer.rewrite(impl_->families[values]);
@@ -599,7 +610,8 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   if (!status.ok() && !impl_->is_ending && !impl_->want->note(status)) {
     return failure(status, impl_->path);
   }
-  if (!status.ok() || reclaimer.has_left_some()) {
+  impl_->has_left_some = !status.ok() || reclaimer.has_left_some();
+  if (impl_->has_left_some) {
     impl_->stale_values += stale_values;
     impl_->stale_records += stale_records;
     impl_->stale_rescued += stale_rescued;
@@ -677,7 +689,7 @@ core::Result<void> RocksStore::checkpoint(const std::string& folder) const {
 
 DiskUse RocksStore::measure_disk() {
   auto use = impl_->ballast.measure();
-  use.is_out_of_space = impl_->want->is_there;
+  use.is_out_of_space = impl_->want->is_there || impl_->is_exhausted();
   use.is_stuck = impl_->is_stuck(use);
   use.needed_bytes = impl_->needed_bytes();
   impl_->is_nearly_full = use.total_bytes != 0 && use.free_bytes < use.needed_bytes;
@@ -813,14 +825,19 @@ bool is_rocksdb_debug_build() {
 core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& options) {
   STARLING_TRY(check_alone(options));
   auto impl = std::make_unique<Impl>(options);
-  const auto disk_bytes = impl->ballast.measure().total_bytes;
+  auto disk = impl->ballast.measure();
+  const auto disk_bytes = disk.total_bytes;
   impl->file_bytes = file_bytes_on(disk_bytes);
+  // RocksDB begins to compact as it opens, before we can tell how much space the store needs.
+  impl->is_short = disk.free_bytes < short_below(disk_bytes, disk_bytes);
   std::vector<rocksdb::ColumnFamilyDescriptor> wanted;
   for (const auto family : {records, values, meta, leaves, rescue, conflicts, history_seconds,
                             history_hours, history_days, audit, anchored, unused}) {
     wanted.emplace_back(family_names[family],
                         family_options(family, impl->memory, impl->file_bytes));
   }
+  for (const auto family : {records, values})
+    wanted[family].options.disable_auto_compactions = impl->is_short;
   auto chosen = database_options(impl->memory, impl->env_of_db.get());
   chosen.max_open_files = static_cast<int>(options.files_max);
   limit_own_files(chosen, disk_bytes);
@@ -844,6 +861,10 @@ core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& o
   }
   if (!status.ok()) return failure(status, options.path);
   save_format_file(options.path);
+  disk.needed_bytes = impl->needed_bytes();
+  impl->update_compaction_mode(disk);
+  // The last process may have deleted any amount.
+  impl->stale_values = impl->stale_records = impl->stale_rescued = 1;
   STARLING_TRY(impl->open_history());
   impl->reader.emplace(impl->path, *db, impl->families, *impl->history);
   return std::make_unique<RocksStore>(std::move(impl));

@@ -17,6 +17,7 @@
 #include "config/text_file.h"
 #include "core/little_endian.h"
 #include "resp/limits.h"
+#include "store/ballast.h"
 #include "store/durable_files.h"
 
 namespace starling::app {
@@ -72,6 +73,20 @@ core::Result<std::optional<identity::NodeKey>> read_key(const fs::path& path) {
                     path.string(), key.error().detail));
   }
   return std::move(*key);
+}
+
+// Returns the error number, or zero.
+int write_by_draft(const fs::path& path, core::BytesView bytes) {
+  const fs::path draft = path.string() + ".draft";
+  const int file = open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  if (file < 0) return errno;
+  errno = ENOSPC;  // A short write sets none.
+  const bool is_written =
+      write(file, bytes.data(), bytes.size()) == static_cast<ssize_t>(bytes.size()) &&
+      fsync(file) == 0 && rename(draft.c_str(), path.c_str()) == 0;
+  const int failure = is_written ? 0 : errno;
+  close(file);
+  return failure;
 }
 
 core::Result<void> put_in_place(const fs::path& folder, const char* next, const char* name) {
@@ -194,15 +209,17 @@ core::Result<std::optional<core::Bytes>> read_private(const fs::path& path) {
   return STARLING_TRY(config::read_file(path, file_bytes_max, config::Privacy::closed_to_others));
 }
 
+// A full node must be able to rejoin, and the store leaves no byte free until its ballast is whole.
 core::Result<void> write_private(const fs::path& path, core::BytesView bytes) {
-  const fs::path draft = path.string() + ".draft";
-  const int file = open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  const auto size = static_cast<ssize_t>(bytes.size());
-  const bool is_written = file >= 0 && write(file, bytes.data(), bytes.size()) == size &&
-                          fsync(file) == 0 && rename(draft.c_str(), path.c_str()) == 0;
-  const int failure = errno;
-  if (file >= 0) close(file);
-  if (is_written) return store::make_durable(path.parent_path());
+  constexpr int loans_max = 4;  // Others may take the space first.
+  constexpr std::size_t overhead_bytes = 16 * 1024;
+  const store::Ballast ballast{path.parent_path().string()};
+  int failure = write_by_draft(path, bytes);
+  for (int loan = 0; failure == ENOSPC && loan < loans_max; ++loan) {
+    if (!ballast.lend(bytes.size() + overhead_bytes)) break;
+    failure = write_by_draft(path, bytes);
+  }
+  if (failure == 0) return store::make_durable(path.parent_path());
   return core::fail(core::Errc::io, path.string() + ": " + std::strerror(failure));
 }
 

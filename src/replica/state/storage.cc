@@ -9,6 +9,18 @@
 #include "replica/limits.h"
 
 namespace starling::replica {
+namespace {
+
+// Freed space returns to the store's ballast first, so none may be free for a while. One record in
+// each round would free less than the round costs, so a little more is taken from the ballast.
+std::uint64_t cleanup_allowance(const DiskWatch& disk) {
+  constexpr std::uint64_t share_of_reserve = 1024;
+  constexpr std::uint64_t borrowed_bytes_max = 4 * 1024;
+  const auto borrowed = std::min(disk.reserve_bytes() / share_of_reserve, borrowed_bytes_max);
+  return std::max(disk.allowance(), borrowed);
+}
+
+}
 
 Storage::Storage(const Options& options_, const Persisted& persisted, const ports::StoreView& store,
                  const Clock& clock, Outbox::Emit emit, OnRecountNeeded on_recount_needed)
@@ -236,7 +248,8 @@ bool Storage::on_disk_measured(const DiskMeasured& measured) {
 bool Storage::is_disk_used_up() const { return disk_usage().unmeasured_bytes > disk.allowance(); }
 
 bool Storage::is_disk_used_up_for_cleanup() const {
-  return disk_usage().unmeasured_bytes / limits::cleanup_allowances > disk.allowance();
+  if (disk.is_out_of_space()) return true;
+  return disk_usage().unmeasured_bytes / limits::cleanup_allowances > cleanup_allowance(disk);
 }
 
 void Storage::shorten_to_fit(ports::PurgeListing& listing) const {
@@ -245,7 +258,7 @@ void Storage::shorten_to_fit(ports::PurgeListing& listing) const {
   for (std::size_t kept = 1; kept < listed.size(); ++kept) {
     const auto& last = listed[kept - 1];
     bytes += core::footprint(last.key, 0);
-    if (bytes / limits::cleanup_allowances <= disk.allowance()) continue;
+    if (bytes / limits::cleanup_allowances <= cleanup_allowance(disk)) continue;
     listing.covered = {*core::purgeable_from(last.head), last.key};
     listing.is_complete = false;
     return listed.resize(kept);
