@@ -37,6 +37,7 @@ rocksdb::ColumnFamilyMetaData describe(rocksdb::DB& db, rocksdb::ColumnFamilyHan
 // Merges may use this part of what is free, so that deletes can go on meanwhile.
 constexpr std::uint64_t free_space_share = 2;
 constexpr std::uint64_t split_file_bytes_min = 16 * 1024;
+constexpr std::size_t combined_files_min = 4;
 
 const Files& files_at(const rocksdb::ColumnFamilyMetaData& found, int level) {
   return found.levels[static_cast<std::size_t>(level)].files;
@@ -262,6 +263,11 @@ std::uint64_t transient_bytes(rocksdb::DB& db) {
   return bytes;
 }
 
+std::uint64_t unmerged_bytes(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family) {
+  const auto found = describe(db, family);
+  return bytes_of(files_at(found, 0));
+}
+
 struct Reclaimer::Compaction {
   Files files;  // The oldest or the newest ones of level 0, or a whole group of another level.
   int level;
@@ -329,10 +335,24 @@ rocksdb::Status Reclaimer::compact_step(rocksdb::ColumnFamilyHandle* family,
   return rocksdb::Status::OK();
 }
 
-// A step has space only for the table files, so it must not copy values.
 rocksdb::Status Reclaimer::merge(rocksdb::ColumnFamilyHandle* family) {
-  if (!db_.GetOptions(family).enable_blob_files) return merge_levels(family);
-  return with_blobs_rewritten(family, 0, [&] { return merge_levels(family); });
+  return with_blobs_kept(family, [&] { return merge_levels(family); });
+}
+
+// The result stays in level 0: a merge would rewrite all files whose keys these few records span. A
+// file is taken only together with half as many newer bytes, so a record is seldom copied.
+rocksdb::Status Reclaimer::combine(rocksdb::ColumnFamilyHandle* family) {
+  const auto found = describe(db_, family);
+  Compaction step{{}, 0, 0, options_.file_bytes};
+  std::uint64_t bytes = 0;
+  for (const auto& file : files_at(found, 0)) {  // The newest first.
+    if (bytes > 0 && file.size > 2 * bytes) break;
+    bytes += file.size;
+    if (bytes > options_.file_bytes) break;
+    step.files.push_back(file);
+  }
+  if (step.files.size() < combined_files_min) return rocksdb::Status::OK();
+  return with_blobs_kept(family, [&] { return compact_step(family, step); });
 }
 
 rocksdb::Status Reclaimer::merge_levels(rocksdb::ColumnFamilyHandle* family) {
@@ -435,6 +455,13 @@ rocksdb::Status Reclaimer::rewrite_oldest(rocksdb::ColumnFamilyHandle* family, d
     }
     return status;
   });
+}
+
+// A step has space only for the table files, so it must not copy values.
+rocksdb::Status Reclaimer::with_blobs_kept(rocksdb::ColumnFamilyHandle* family,
+                                           const std::function<rocksdb::Status()>& work) {
+  if (!db_.GetOptions(family).enable_blob_files) return work();
+  return with_blobs_rewritten(family, 0, work);
 }
 
 // The compactions of `work` copy the values in this share of the blob files, the oldest ones.

@@ -5,6 +5,7 @@
 //
 //   merge:    each level into the next one, a few files at a time. Drops what was deleted or
 //             replaced, and removes blob files that are empty now
+//   combine:  the small files that these rounds flush, so that reads need not search them all
 //   rewrite:  the oldest blob files with garbage, as many at a time as free space allows
 //
 // CompactRange would do the same, but it also flushes, which starts a new log (rocks_store.cc).
@@ -28,6 +29,9 @@ namespace starling::store {
 // replaced and not deleted yet. About as much will be free again when they are done.
 std::uint64_t transient_bytes(rocksdb::DB& db);
 
+// The size of the files in level 0.
+std::uint64_t unmerged_bytes(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family);
+
 // For the options of each family that a Reclaimer works on. RocksDB's own compactions ignore it.
 std::shared_ptr<rocksdb::SstPartitionerFactory> make_partitioner();
 
@@ -45,8 +49,9 @@ class Reclaimer {
   Reclaimer(const Reclaimer&) = delete;
   Reclaimer& operator=(const Reclaimer&) = delete;
 
-  // Both functions block, and skip steps for which the disk has no space.
+  // These functions block, and skip steps for which the disk has no space.
   rocksdb::Status merge(rocksdb::ColumnFamilyHandle* family);
+  rocksdb::Status combine(rocksdb::ColumnFamilyHandle* family);
   // `family` has blob files.
   rocksdb::Status rewrite(rocksdb::ColumnFamilyHandle* family);
   // True if a step was skipped for lack of space, or because another compaction was running.
@@ -64,6 +69,8 @@ class Reclaimer {
   bool has_older_snapshot() const;
   rocksdb::Status compact_step(rocksdb::ColumnFamilyHandle* family, const Compaction& step);
   rocksdb::Status rewrite_oldest(rocksdb::ColumnFamilyHandle* family, double share);
+  rocksdb::Status with_blobs_kept(rocksdb::ColumnFamilyHandle* family,
+                                  const std::function<rocksdb::Status()>& work);
   rocksdb::Status with_blobs_rewritten(rocksdb::ColumnFamilyHandle* family, double share,
                                        const std::function<rocksdb::Status()>& work);
 

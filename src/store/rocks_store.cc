@@ -47,6 +47,7 @@ constexpr auto space_check_interval = 200ms;  // Between two checks for free spa
 constexpr std::uint64_t free_bytes_to_resume = 1024 * 1024;
 // Unless it is urgent, free_space() rewrites the records when at least one of this many is stale.
 constexpr std::uint64_t stale_share = 64;
+// It also does when level 0 holds as much as this many full-sized files.
 constexpr std::uint64_t unmerged_files_max = 4;
 
 // The free space below which the store is short of it.
@@ -161,6 +162,7 @@ struct RocksStore::Impl {
   bool is_stuck(const DiskUse& use) const;
   std::uint64_t needed_bytes() const;
   bool is_much_stale() const;
+  bool is_much_unmerged() const;
   bool is_exhausted() const;
   void update_compaction_mode(const DiskUse& use);
   core::Result<void> flush_all();
@@ -540,6 +542,12 @@ bool Impl::is_much_stale() const {
   return stale_records > entries / stale_share;
 }
 
+// Counts bytes, because free_space() itself flushes many small files.
+bool Impl::is_much_unmerged() const {
+  const auto full_size = std::max<std::uint64_t>(file_bytes, memory.memtables->buffer_size());
+  return unmerged_bytes(*db, families[records]) >= unmerged_files_max * full_size;
+}
+
 // Deletes that cannot be merged only take space. They must leave half of the ballast for the node's
 // own state and for restarts.
 bool Impl::is_exhausted() const { return has_left_some && free_bytes() < ballast.lent_bytes(); }
@@ -581,12 +589,8 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   }
   // Values are large, and merging their entries costs little.
   const bool has_values = impl_->stale_values > 0;
-  std::uint64_t unmerged =
-      0;  // Files that only a merge can put in order: see update_compaction_mode.
-  impl_->db->GetIntProperty(impl_->families[records],
-                            rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &unmerged);
-  const bool has_records = (is_urgent ? impl_->stale_records > 0 : impl_->is_much_stale()) ||
-                           unmerged >= unmerged_files_max;
+  const bool has_stale_records = is_urgent ? impl_->stale_records > 0 : impl_->is_much_stale();
+  const bool has_records = has_stale_records || impl_->is_much_unmerged();
   // Even the log of an idle node grows, and only a flush gives its space back to the ballast.
   const bool has_long_log =
       impl_->ballast.lent_bytes() > 0 && impl_->log_bytes() >= free_bytes_to_resume;
@@ -607,6 +611,9 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   if (has_values && status.ok()) status = reclaimer.rewrite(impl_->families[values]);
   if (has_records && status.ok()) status = reclaimer.merge(impl_->families[records]);
   if (stale_rescued > 0 && status.ok()) status = reclaimer.merge(impl_->families[rescue]);
+  for (const auto family : {records, values}) {
+    if (status.ok()) status = reclaimer.combine(impl_->families[family]);
+  }
   if (!status.ok() && !impl_->is_ending && !impl_->want->note(status)) {
     return failure(status, impl_->path);
   }

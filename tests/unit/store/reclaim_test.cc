@@ -46,6 +46,11 @@ class ShortStore {
     Reclaimer reclaimer{*db, {mebibyte, [=] { return free_bytes; }, is_cancelled_}};
     REQUIRE(reclaimer.merge(db->DefaultColumnFamily()).ok());
   }
+  void combine() {
+    REQUIRE(db->Flush({}).ok());
+    Reclaimer reclaimer{*db, {mebibyte, [] { return 4 * mebibyte; }, is_cancelled_}};
+    REQUIRE(reclaimer.combine(db->DefaultColumnFamily()).ok());
+  }
   void put_long_keys(std::uint64_t begin, std::uint64_t end) {
     for (auto number = begin; number < end; ++number)
       REQUIRE(db->Put({}, long_key(number), "").ok());
@@ -143,6 +148,22 @@ TEST_CASE("adjacent range deletes are not merged while a snapshot needs more tha
   store.merge(4 * mebibyte);
   CHECK(store.deletions() == 0);
   CHECK(store.table_bytes() < mebibyte);
+}
+
+TEST_CASE("many small flushes are combined without rewriting older records") {
+  ShortStore store{records};
+  store.put_long_keys(0, 500);
+  store.merge(1024 * mebibyte);
+  const auto before = store.files_at(last_level);
+  for (std::uint64_t number = 0; number < 50; ++number) {
+    REQUIRE(store.db->Put({}, long_key(7), std::to_string(number)).ok());
+    store.combine();
+    CHECK(store.files_at(0).size() < 4);
+  }
+  CHECK(store.files_at(last_level) == before);
+  std::string value;
+  REQUIRE(store.db->Get({}, long_key(7), &value).ok());
+  CHECK(value == "49");
 }
 
 TEST_CASE("files that overlap no older ones do not keep new files from being merged") {
