@@ -6,6 +6,7 @@
 #include <rocksdb/db.h>
 #include <rocksdb/snapshot.h>
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -44,6 +45,13 @@ class ShortStore {
   void merge(std::uint64_t free_bytes) {
     REQUIRE(db->Flush({}).ok());
     Reclaimer reclaimer{*db, {mebibyte, [=] { return free_bytes; }, is_cancelled_}};
+    REQUIRE(reclaimer.merge(db->DefaultColumnFamily()).ok());
+  }
+  // `meanwhile` runs after the round has begun, and what it writes is flushed.
+  void merge_beside(const std::function<void()>& meanwhile) {
+    Reclaimer reclaimer{*db, {mebibyte, [] { return 1024 * mebibyte; }, is_cancelled_}};
+    meanwhile();
+    REQUIRE(db->Flush({}).ok());
     REQUIRE(reclaimer.merge(db->DefaultColumnFamily()).ok());
   }
   void combine() {
@@ -148,6 +156,15 @@ TEST_CASE("adjacent range deletes are not merged while a snapshot needs more tha
   store.merge(4 * mebibyte);
   CHECK(store.deletions() == 0);
   CHECK(store.table_bytes() < mebibyte);
+}
+
+TEST_CASE("a value that is replaced during a round gives its space back in the next one") {
+  ShortStore store{records};
+  REQUIRE(store.db->Put({}, "key", make_noise(500'000, 1)).ok());
+  store.merge(1024 * mebibyte);
+  store.merge_beside([&] { REQUIRE(store.db->Put({}, "key", "").ok()); });
+  store.merge(1024 * mebibyte);
+  CHECK(store.table_bytes() < 100'000);
 }
 
 TEST_CASE("many small flushes are combined without rewriting older records") {
