@@ -377,10 +377,13 @@ rocksdb::Status Reclaimer::merge_newest(rocksdb::ColumnFamilyHandle* family) {
     const auto space = space_for_step();
     std::uint64_t bytes = 0;
     for (const auto& file : std::views::reverse(files)) {
+      // Left to the next round: what it replaces would be copied for our snapshot, and then stay.
+      if (file.largest_seqno > flushed_->GetSequenceNumber()) break;
       if (!step.files.empty() && bytes + file.size > space) break;
       step.files.push_back(file);
       bytes += file.size;
     }
+    if (step.files.empty()) return rocksdb::Status::OK();
     // There may be no space to rewrite a large level at once. Above it, files can be merged one by
     // one.
     const auto below = bytes_of(files_at(found, step.to_level));

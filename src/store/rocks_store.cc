@@ -166,6 +166,7 @@ struct RocksStore::Impl {
   bool is_exhausted() const;
   void update_compaction_mode(const DiskUse& use);
   core::Result<void> flush_all();
+  core::Result<void> flush_between_writes();
   core::Result<void> await_space();
   core::Result<void> end_log();
   // True if the next write would begin a new log. The old log must be durable before the new one
@@ -572,9 +573,14 @@ void Impl::update_compaction_mode(const DiskUse& use) {
   }
 }
 
-// Blocks. The log ends with this, so it must be durable: see is_log_full.
 core::Result<void> Impl::flush_all() {
   const std::scoped_lock lock{writing};
+  return flush_between_writes();
+}
+
+// Blocks. The caller holds `writing`. The log ends with this, so it must be durable: see
+// is_log_full.
+core::Result<void> Impl::flush_between_writes() {
   if (want->is_there) return {};  // See RocksStore::sync. The recovery flushes everything.
   STARLING_TRY(result_of(db->SyncWAL(), path));
   const auto status = db->Flush({}, families);
@@ -602,10 +608,10 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   const auto stale_values = impl_->stale_values.exchange(0);
   const auto stale_records = has_records ? impl_->stale_records.exchange(0) : 0;
   std::unique_lock lock{impl_->writing};  // A batch is counted as stale before it is written.
+  STARLING_TRY(impl_->flush_between_writes());
   Reclaimer reclaimer{
       *impl_->db, {impl_->file_bytes, [this] { return impl_->free_bytes(); }, impl_->is_ending}};
   lock.unlock();
-  STARLING_TRY(impl_->flush_all());
   rocksdb::Status status;
   if (has_values) status = reclaimer.merge(impl_->families[values]);
   if (has_values && status.ok()) status = reclaimer.rewrite(impl_->families[values]);
