@@ -551,7 +551,9 @@ bool Impl::is_much_unmerged() const {
 
 // Deletes that cannot be merged only take space. They must leave half of the ballast for the node's
 // own state and for restarts.
-bool Impl::is_exhausted() const { return has_left_some && free_bytes() < ballast.lent_bytes(); }
+bool Impl::is_exhausted() const {
+  return has_left_some && free_bytes() < (ballast.bytes() + ballast.lent_bytes()) / 2;
+}
 
 // A compaction of RocksDB may need more space than there is. It would use up the disk, fail, and
 // begin again. So free_space() does all of them while space is short, and then first ends its work:
