@@ -115,6 +115,29 @@ TEST_CASE("a repair keeps to its rate limit, whichever side opens it") {
   }
 }
 
+TEST_CASE("a repair that has more keys to push than it queues asks for each list once") {
+  constexpr std::size_t keys = 40'000;
+  Stores stores;
+  for (std::uint64_t i = 0; i < keys; ++i) {
+    stores.a[key_of(i)] = testing::value_record(keys + i + 1, 1, core::Bytes(200, 'v'));
+    stores.b[key_of(i)] = testing::value_record(i + 1, 1, "old");
+  }
+  // At this rate, the lists wait for the pushes much longer than a cut is kept.
+  Pair pair{stores.a, stores.b, {.bytes_per_second = 100'000}};
+  std::size_t listed = 0;
+  pair.on_the_way = [&](Side&, Message& message) {
+    if (const auto* const reply = std::get_if<reconcile::DescendReply>(&message)) {
+      for (const auto& list : reply->lists) listed += list.items.size();
+    }
+    return true;
+  };
+  pair.heartbeat(pair.a);
+  REQUIRE(pair.run());
+  CHECK(pair.errors.empty());
+  CHECK(are_equal(pair));
+  CHECK(listed == keys);
+}
+
 // ---- malformed answers --------------------------------------------------------------------------
 
 core::Bytes garbage_key(core::Prng& prng) {
