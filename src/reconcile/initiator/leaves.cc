@@ -90,6 +90,10 @@ std::optional<Leaves::ComparedChunk> Leaves::take_step() {
   auto& leaf = open_.front();
   if (leaf.is_outline) return compare_outline(*std::move(chunk));
   ComparedChunk step{.range = leaf.range, .round = leaf.round};
+  // A list may wait for minutes while earlier records are pushed. At a later cut of ours some more
+  // keys differ, which costs less than another list that may have to wait as long.
+  if (!index_.is_kept(leaf.cut)) leaf.cut = index_.newest_cut();
+  // A step of a maximum TTL voids all cuts for a moment.
   if (!index_.is_kept(leaf.cut)) {
     step.is_lost = true;
     // Our records before this chunk have been compared, which may have been millions if the peer is

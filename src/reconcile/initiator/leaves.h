@@ -1,7 +1,7 @@
 #pragma once
 // The last step of a descent: compares each range that the peer listed with our own records at the
-// same cut. A range that the peer only outlined is streamed if we have almost nothing in it, and
-// listed otherwise.
+// same cut, or at a later one if that was dropped. A range that the peer only outlined is streamed
+// if we have almost nothing in it, and listed otherwise.
 
 #include <cstddef>
 #include <cstdint>

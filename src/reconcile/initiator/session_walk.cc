@@ -290,8 +290,8 @@ void Session::pump(core::Instant now, Effects& effects) {
   paced_until_.reset();
   if (decoding_ && state_ == State::walking) decode(now, effects);
   if (method_ == Method::none || state_ == State::finished || state_ == State::verifying) return;
-  // A leaf of a peer that is nearly empty may cover all our records. But a list must not wait for
-  // pulls: its cut would be dropped meanwhile, and it adds no more pulls than it has items.
+  // A leaf of a peer that is nearly empty may cover all our records. But a list need not wait for
+  // pulls, because it adds no more of them than it has items.
   if (!has_enough_to_send()) leaves_.ask(effects, std::bind_front(&Session::on_listed, this));
   if (key_lookup_ && !has_enough_waiting()) {
     key_lookup_->ask(effects, std::bind_front(&Session::on_searched, this));

@@ -25,6 +25,10 @@ std::optional<Leaves::ComparedChunk> first_step(Leaves& leaves, const Filled& ou
   return leaves.take_step();
 }
 
+void drop_all_cuts(Filled& ours) {
+  REQUIRE(ours.side.index.prepare_passing(core::Hlc::from_ms(testing::loaded_until_ms + 60'000)));
+}
+
 TEST_CASE("a leaf yields the records that the peer lacks and those that we want from it") {
   const Filled ours{3};
   Leaves leaves{ours.index(), 0};
@@ -58,23 +62,37 @@ TEST_CASE("a long leaf is compared chunk by chunk, and asks for records only at 
   CHECK(last->wish.has_value());
 }
 
-TEST_CASE("a leaf whose cut was dropped must be listed again as a whole") {
+TEST_CASE("a leaf whose cut was dropped is compared at the newest cut") {
+  Filled ours{3};
+  Leaves leaves{ours.index(), 0};
+  leaves.add({{whole(), {ours.item(numbered_key(0))}}, ours.basis().cut, 2});
+  ours.side.put(numbered_key(9), testing::value_record(
+                                     core::Hlc::from_ms(testing::loaded_until_ms).value, 1, "new"));
+  ours.age();
+  const auto step = first_step(leaves, ours);
+  CHECK_FALSE(step->is_lost);
+  REQUIRE(step->differing.size() == 3);
+  CHECK(step->differing[2].ours.key == numbered_key(9));
+  CHECK(leaves.is_empty());
+}
+
+TEST_CASE("while no cut is kept, a leaf must be listed again as a whole") {
   Filled ours{3};
   Leaves leaves{ours.index(), 0};
   leaves.add({{whole(), {}}, ours.basis().cut, 2});
-  ours.age();
+  drop_all_cuts(ours);
   const auto step = first_step(leaves, ours, 2);
   CHECK(step->is_lost);
   CHECK(step->range == whole());
   CHECK(leaves.is_empty());
 }
 
-TEST_CASE("if the cut is dropped in the middle of a leaf, only the rest is listed again") {
+TEST_CASE("if all cuts are dropped in the middle of a leaf, only the rest is listed again") {
   Filled ours{3};
   Leaves leaves{ours.index(), 0};
   leaves.add({{whole(), {{12345, {1}, 0}}}, ours.basis().cut, 2});
   CHECK(first_step(leaves, ours, 2)->differing.size() == 2);
-  ours.age();
+  drop_all_cuts(ours);
   const auto step = first_step(leaves, ours, 2);
   CHECK(step->is_lost);
   CHECK(step->range.begin > numbered_key(1));
