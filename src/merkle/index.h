@@ -179,7 +179,8 @@ class Index {
                                                    std::span<const std::uint32_t> boundaries,
                                                    core::Cut cut) const;
   // Converts a listing of the newest records of `range` into the set as of `cut`. The listing may
-  // come from any snapshot taken since that cut was applied.
+  // come from any snapshot taken since that cut was applied. With an earlier snapshot, a key may
+  // appear as it was then, which suffices for a repair that proves only an earlier cut.
   std::vector<KeyHead> as_of(const core::Range& range, std::vector<KeyHead> newest,
                              core::Cut cut) const;
 
