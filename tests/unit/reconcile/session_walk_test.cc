@@ -339,6 +339,46 @@ TEST_CASE("a walk goes on if its probe has waited in a queue until the cut was d
   CHECK(sent<Probe>(one.effects).at(0).basis.cut == newest);
 }
 
+TEST_CASE("a walk goes on if the answer to its probe arrives after the cut was dropped") {
+  Played one;
+  one.start();
+  one.answer_probe(Verdict::differ);
+  const auto question = sent<Descend>(one.effects).at(0);
+  REQUIRE(one.hear(DescendReply{.request = question.request, .gone = true}));
+  one.ours.age();
+  one.answer_probe(Verdict::differ);
+  CHECK(sent<Probe>(one.effects).empty());
+  REQUIRE(sent<Descend>(one.effects).size() == 1);
+  CHECK(one.ours.index().is_kept(sent<Descend>(one.effects).at(0).basis.cut));
+}
+
+TEST_CASE("a walk that makes progress may outlast hundreds of cuts") {
+  Played one;
+  one.start();
+  one.answer_probe(Verdict::differ);
+  for (std::uint64_t turn = 1; turn <= 200; ++turn) {
+    const auto question = sent<Descend>(one.effects).at(0);
+    one.ours.side.index.advance(core::Hlc::from_ms(testing::loaded_until_ms + turn * 10'000));
+    DescendReply reply{.request = question.request};
+    reply.lists.push_back({.range = {question.to_list.at(0).begin, numbered_key(turn)}});
+    REQUIRE(one.hear(reply));
+    if (!sent<Probe>(one.effects).empty()) one.answer_probe(Verdict::differ);
+    REQUIRE(one.session.state() == Session::State::walking);
+  }
+}
+
+TEST_CASE("a walk ends if the peer never has the cut of a question") {
+  Played one;
+  one.start();
+  for (int probes = 1; one.session.state() != Session::State::finished; ++probes) {
+    REQUIRE(probes < 200);
+    one.answer_probe(Verdict::differ);
+    const auto question = sent<Descend>(one.effects).at(0);
+    REQUIRE(one.hear(DescendReply{.request = question.request, .gone = true}));
+  }
+  CHECK(one.ended().outcome == Outcome::failed);
+}
+
 TEST_CASE("a walk probes for a new cut only when it has a question to ask") {
   Played one;
   one.start();
