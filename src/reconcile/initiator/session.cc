@@ -22,7 +22,7 @@ constexpr auto cut_retry = 300ms;  // Between two probes for a cut that the peer
 // A cut is applied at most 2.5 s after any moment before it, and core::limits::sync_delay_max later
 // if a member syncs late.
 constexpr auto cut_timeout = 4s;
-constexpr std::size_t probes_max = 128;  // A long session loses its cut every few seconds.
+constexpr std::size_t probes_max = 128;  // The peer may claim to lack every cut.
 
 const char* text_of(Verdict verdict) {
   switch (verdict) {

@@ -7,10 +7,10 @@
 //      └────────────────────────│───not yet / gone──────────────────────────┘             │
 //                               └──equal, refused─────────── any: silence, deadline ──────┘
 //
-// If either side drops a cut during the walk, the session probes again and walks the remaining
-// pieces at the newer cut. If the peer replies with cells, the session decodes them, and walks only
-// if the roots still differ afterwards. If it finds replacements, it waits and walks again (see
-// held_replacements.h).
+// If this node drops its cut during the walk, the session walks the remaining pieces at a newer
+// one. It probes again only if a side has no cut to use. If the peer replies with cells, the
+// session decodes them, and walks only if the roots still differ afterwards. If it finds
+// replacements, it waits and walks again (see held_replacements.h).
 
 #include <algorithm>
 #include <cstddef>
@@ -172,6 +172,7 @@ class Session {
 
   // Sends everything that may be sent at the moment, and moves on when all work is done.
   void pump(core::Instant now, Effects& effects);
+  void renew_cut(core::Instant now, Effects& effects);
   void ask_divisions(core::Instant now, Effects& effects);
   void ask_records(core::Instant now, Effects& effects);
   void fetch_offers(core::Instant now, Effects& effects);

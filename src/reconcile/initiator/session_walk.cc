@@ -296,11 +296,8 @@ void Session::pump(core::Instant now, Effects& effects) {
   if (key_lookup_ && !has_enough_waiting()) {
     key_lookup_->ask(effects, std::bind_front(&Session::on_searched, this));
   }
-  // While the listing pauses, each new cut would cost a probe and expire unused.
   const bool needs_cut = state_ == State::walking && descent_.has_question(may_list());
-  if (needs_cut && !context_.index.is_kept(basis_.cut)) {
-    look_again(State::probing, now, effects);
-  }
+  if (needs_cut && !context_.index.is_kept(basis_.cut)) renew_cut(now, effects);
   if (state_ == State::finished) return;
   if (state_ == State::walking) ask_divisions(now, effects);
   ask_records(now, effects);
@@ -317,6 +314,19 @@ void Session::pump(core::Instant now, Effects& effects) {
     move_replacements(now, effects);
   } else {
     look_again(State::verifying, now, effects);
+  }
+}
+
+// Questions name their cut, so a new one needs no probe. On a slow link, a probe would wait behind
+// lists and records until that cut was dropped as well.
+void Session::renew_cut(core::Instant now, Effects& effects) {
+  const auto& index = context_.index;
+  // The peer may not have reached our newest cut yet.
+  const auto cut = std::max(index.oldest_cut(), core::Cut{index.newest_cut().second - 1});
+  if (context_.local_state.is_ready && index.is_kept(cut)) {
+    basis_.cut = cut;
+  } else {
+    look_again(State::probing, now, effects);  // Waits until this node has roots again.
   }
 }
 

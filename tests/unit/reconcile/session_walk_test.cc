@@ -379,7 +379,7 @@ TEST_CASE("a walk ends if the peer never has the cut of a question") {
   CHECK(one.ended().outcome == Outcome::failed);
 }
 
-TEST_CASE("a walk probes for a new cut only when it has a question to ask") {
+TEST_CASE("a walk whose listing has paused continues at a newer cut without a probe") {
   Played one;
   one.start();
   one.answer_probe(Verdict::differ);
@@ -394,8 +394,10 @@ TEST_CASE("a walk probes for a new cut only when it has a question to ask") {
   one.ours.age();
   REQUIRE(one.hear(reply));
   CHECK(sent<Probe>(one.effects).empty());
+  CHECK(sent<Descend>(one.effects).empty());
   one.serve();
-  CHECK(sent<Probe>(one.effects).size() == 1);
+  CHECK(sent<Probe>(one.effects).empty());
+  CHECK(one.ours.index().is_kept(sent<Descend>(one.effects).at(0).basis.cut));
 }
 
 TEST_CASE("a repair on a busy link waits for the largest value, but not forever") {
