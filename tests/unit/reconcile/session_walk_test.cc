@@ -400,6 +400,27 @@ TEST_CASE("a walk whose listing has paused continues at a newer cut without a pr
   CHECK(one.ours.index().is_kept(sent<Descend>(one.effects).at(0).basis.cut));
 }
 
+TEST_CASE("parts of a message postpone the deadline while a list is awaited, but not afterwards") {
+  Played one;
+  one.start();
+  one.answer_probe(Verdict::differ);
+  const auto question = sent<Descend>(one.effects).at(0);
+  core::Instant now = noon;
+  const auto survives_parts = [&](core::Duration time) {
+    for (const auto end = now + time; now < end;) {
+      one.session.on_link_moved(now += 1s);
+      one.session.on_part_moved(now);
+      one.session.on_time(now, one.effects);
+    }
+    return one.session.state() != Session::State::finished;
+  };
+  REQUIRE(survives_parts(20min));
+  REQUIRE(
+      one.hear(DescendReply{.request = question.request, .lists = {{core::all_keys(), {}}}}, now));
+  CHECK(survives_parts(10min - 1s));
+  CHECK_FALSE(survives_parts(1s));
+}
+
 TEST_CASE("a repair on a busy link waits for the largest value, but not forever") {
   Played one;
   one.start();
