@@ -73,8 +73,9 @@ inline constexpr auto probed_round_trip_max = 2s;
 inline constexpr std::size_t offer_heads_max = 512;
 // For each peer: see Reconcile::on_passed_winners. Later repairs find the remaining keys.
 inline constexpr std::size_t passed_winners_max = 1024;
-// A session ends if no record moves for this long. Unlike the next timeout, this one also ends a
-// session whose link stays down, or whose peer keeps answering without any result.
+// A session ends if no record, and no part of a long list, moves for this long. Unlike the next
+// timeout, this one also ends a session whose link stays down, or whose peer keeps answering
+// without any result.
 inline constexpr auto session_deadline = 10min;
 // Any traffic on the link postpones core::limits::session_timeout. Only a session's own messages
 // and their parts postpone this one, which does not run while the link is down. It lets a message

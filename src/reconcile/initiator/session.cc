@@ -337,7 +337,8 @@ void Session::go_on(core::Instant now) {
 void Session::on_part_moved(core::Instant now) {
   progress_due_at_ = now + limits::session_progress_timeout;
   const auto sought = key_lookup_ ? key_lookup_->in_flight() : 0;
-  if (pulls_.in_flight() + pushing_.size() + sought > 0) moved_at_ = now;
+  // A list can have a megabyte, and the next session would begin with the same one.
+  if (descent_.in_flight() + pulls_.in_flight() + pushing_.size() + sought > 0) moved_at_ = now;
 }
 
 void Session::on_time(core::Instant now, Effects& effects) {

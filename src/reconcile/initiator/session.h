@@ -263,7 +263,7 @@ class Session {
   std::size_t probes_ = 0;
   core::Instant started_at_;
   core::Instant probed_at_;
-  core::Instant moved_at_;         // When a record, or a part of one, last moved.
+  core::Instant moved_at_;         // When a record, or a part of one or of a list, last moved.
   core::Instant progress_due_at_;  // See limits::session_progress_timeout.
   bool is_paused_ = false;
   BatchSize list_size_;
