@@ -16,8 +16,6 @@ namespace {
 constexpr core::Duration answers_pass_for = 30s;  // As Linux has it for UDP.
 // A router drops datagrams that would have to wait longer.
 constexpr core::Duration router_keeps = 500ms;
-// As much as a node gives to its kernel at a time; nothing can pass that.
-constexpr std::size_t part_bytes = Network::narrow_bytes_per_second / 8;
 
 }
 
@@ -320,8 +318,7 @@ void Network::move(std::size_t from, std::size_t to) {
 
 // When the last of so many bytes has passed the thin links of both hosts.
 core::Instant Network::pass(std::size_t from, std::size_t to, std::size_t bytes) {
-  const core::Duration takes =
-      core::Duration{1s} * static_cast<std::int64_t>(bytes) / narrow_bytes_per_second;
+  const core::Duration takes = core::Duration{1s} * static_cast<std::int64_t>(bytes) / narrow_rate_;
   std::vector<core::Instant*> ways;
   if (narrow_.contains(from)) ways.push_back(&busy_until_[{from, true}]);
   if (narrow_.contains(to)) ways.push_back(&busy_until_[{to, false}]);
@@ -335,6 +332,8 @@ core::Instant Network::pass(std::size_t from, std::size_t to, std::size_t bytes)
 // A part has as many frames as fit, like a segment of TCP.
 void Network::send_part(std::size_t from, std::size_t to) {
   const auto& link = link_of(pair_of(from, to));
+  // As much as a node gives to its kernel at a time; nothing can pass that.
+  const auto part_bytes = static_cast<std::size_t>(narrow_rate_ / 8);
   std::size_t bytes = 0;
   for (const auto& waiting : link.lanes.at(from).queue) {
     bytes = std::min(part_bytes, bytes + waiting.size - waiting.sent);

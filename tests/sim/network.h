@@ -111,6 +111,8 @@ class Network {
   // The host sends and receives at 100 kbit/s, until widen() was called as often.
   void narrow(std::size_t host) { narrow_.insert(host); }
   void widen(std::size_t host) { narrow_.erase(narrow_.find(host)); }
+  // Another rate for all narrow hosts.
+  void set_narrow_rate(std::int64_t bytes_per_second) { narrow_rate_ = bytes_per_second; }
   // Loses all datagrams from and to the host.
   void mute(std::size_t host) { mute_.insert(host); }
   void unmute(std::size_t host) { mute_.erase(mute_.find(host)); }
@@ -219,6 +221,7 @@ class Network {
   std::size_t split_ = 0;
   std::map<Pair, core::Instant> asked_;  // (from, to): the last datagram, if the way back is shut.
   std::multiset<std::size_t> narrow_;
+  std::int64_t narrow_rate_ = narrow_bytes_per_second;
   std::map<std::pair<std::size_t, bool>, core::Duration> queues_;  // Of a host, out and in.
   std::map<std::size_t, pacing::TokenBucket> handshakes_;
   std::map<std::pair<std::size_t, bool>, core::Instant> busy_until_;  // Of a host, out and in.

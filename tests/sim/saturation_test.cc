@@ -317,6 +317,57 @@ TEST_CASE("a shop that lacks more keys than a repair queues catches up on a slow
   }
 }
 
+TEST_CASE("a large catch-up at 32 kbit/s costs little more than its data, whoever opens it") {
+  constexpr std::size_t office = 0;
+  constexpr std::size_t shop = 1;
+  constexpr std::size_t keys = 40'000;
+  constexpr std::size_t missed = keys / 5 * 3;
+  constexpr std::int64_t bytes_per_second = 32'000 / 8;
+  // A record with its key and head, and an item of a list.
+  constexpr std::size_t data_bytes = missed * 180 + keys * 16;
+  constexpr std::size_t bytes_max = data_bytes * 3 / 2;
+  constexpr std::chrono::seconds time_max{static_cast<std::int64_t>(bytes_max) / bytes_per_second};
+  for (const std::size_t opener : {office, shop}) {
+    CAPTURE(opener);
+    Fleet fleet{{.hosts = 2}};
+    fleet.found(fleet.size());
+    fleet.run_for(1min);
+    const auto write_of_five = [&](std::size_t count) {
+      for (std::size_t number = 0; number < keys; ++number) {
+        if (number % 5 < count) fleet.write(office, number);
+        if (number % 100 == 99) fleet.run_for(20ms);
+      }
+      fleet.run_for(1min);
+    };
+    write_of_five(5);
+    REQUIRE(fleet.is_equal());
+    fleet.kill(shop);
+    write_of_five(3);
+    fleet.kill(office);  // Now only a repair can bring these writes.
+    fleet.start(office);
+    fleet.run_for(10s);
+
+    std::size_t listed = 0;
+    fleet.alter_frame = [&](std::size_t to, node::Frame& frame) {
+      auto* const message = std::get_if<reconcile::Message>(&frame.body);
+      auto* const probe = std::get_if<reconcile::Probe>(message);
+      if (probe != nullptr && to == opener) ++probe->digest_version;  // It will be refused.
+      if (const auto* const reply = std::get_if<reconcile::DescendReply>(message)) {
+        for (const auto& list : reply->lists) listed += list.items.size();
+      }
+    };
+    fleet.network().set_narrow_rate(bytes_per_second);
+    fleet.network().narrow(shop);
+    fleet.traffic[shop] = {};
+    const auto repaired = fleet.records_repaired;
+    fleet.start(shop);
+    CHECK(fleet.run_until([&] { return fleet.is_equal(); }, time_max).has_value());
+    CHECK(fleet.traffic[shop].bytes + fleet.traffic[shop].bytes_received <= bytes_max);
+    CHECK(listed <= keys + keys / 10);
+    CHECK(fleet.records_repaired - repaired <= missed + missed / 10);
+  }
+}
+
 TEST_CASE("nodes are equal soon after a thaw, and after a slow link has recovered") {
   for (std::uint64_t seed = 1; seed <= 4; ++seed) {
     CAPTURE(seed);
