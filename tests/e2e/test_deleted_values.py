@@ -82,6 +82,7 @@ def plant_on_rescue_list(cluster, clock):
             return node.status()["id"] != former and node.is_ready()
 
     wait_until(has_new_id, 60, "a new id", 0.1)
+    wait_until(lambda: peer.status()["roster_members"] == 3, 60, "the new id is a member", 0.1)  # The old one vouches for it.
     wait_until(lambda: peer.cli("cluster", "forget", former, "--yes").returncode == 0, 60, "the old id is forgotten", 0.2)
     cluster.wait_equal()
 
