@@ -10,7 +10,7 @@ import subprocess
 
 import firewall
 from resp import Connection
-from support import HarnessError, processor_seconds, run, status_field, wait_until
+from support import HarnessError, checked, processor_seconds, run, status_field, wait_until
 from timing import stretched
 
 REDIS_PORT, HTTP_PORT, PEER_PORT = 7379, 7380, 7381
@@ -214,7 +214,11 @@ class Node:
 
     def satellite_invitation(self, scope, *options):
         """For `starling join` or "peers.join". `options` are those of `starling satellites invite`."""
-        return self.cli("satellites", "invite", scope, *options, check=True).stdout.split()[0]
+        def invite():  # A node serves clients a moment before it may change its satellites.
+            done = self.cli("satellites", "invite", scope, *options)
+            return "has not caught up" not in done.stderr and done
+
+        return checked(wait_until(invite, 30, f"{self.name} has caught up", 0.2), True).stdout.split()[0]
 
     def wait_satellite(self, timeout=60, **expected):
         """Waits until the satellite's status has these fields (default: it is in sync), even across restarts. Returns it."""
