@@ -213,18 +213,22 @@ class PartitionerFactory final : public rocksdb::SstPartitionerFactory {
   std::vector<std::string> boundaries_;
 };
 
-// How many of the oldest blob files to rewrite, up to the last one with garbage among those whose
-// values fit into `space`. RocksDB can only rewrite the oldest files.
+// How many of the oldest blob files to rewrite in the next pass, whose values must fit into
+// `space`. RocksDB can only rewrite the oldest files, so those without garbage are copied, too, if
+// they precede enough of it.
 std::size_t oldest_to_rewrite(const std::vector<rocksdb::BlobMetaData>& files, std::uint64_t space,
-                              std::uint64_t newest) {
-  std::size_t count = 0;
+                              std::uint64_t newest, std::uint64_t cost_max) {
+  std::size_t fitting = 0;
+  std::size_t worthwhile = 0;
   std::uint64_t values = 0;
+  std::uint64_t garbage = 0;
   for (std::size_t i = 0; i < files.size() && files[i].blob_file_number <= newest; ++i) {
     values += files[i].total_blob_bytes - files[i].garbage_blob_bytes;
-    if (values > space) break;
-    if (files[i].garbage_blob_bytes > 0) count = i + 1;
+    garbage += files[i].garbage_blob_bytes;
+    if (values <= space) fitting = i + 1;
+    if (files[i].garbage_blob_bytes > 0 && values / cost_max <= garbage) worthwhile = i + 1;
   }
-  return count;
+  return std::min(fitting, worthwhile);
 }
 
 // Another compaction has taken the file.
@@ -431,11 +435,12 @@ rocksdb::Status Reclaimer::merge_down(rocksdb::ColumnFamilyHandle* family, int l
 }
 
 // Each pass turns the oldest files into new ones, so the passes reach every file.
-rocksdb::Status Reclaimer::rewrite(rocksdb::ColumnFamilyHandle* family) {
+rocksdb::Status Reclaimer::rewrite(rocksdb::ColumnFamilyHandle* family, std::uint64_t cost_max) {
   auto files = describe(db_, family).blob_files;
   const auto newest = files.empty() ? 0 : files.back().blob_file_number;
   while (!options_.is_cancelled) {
-    const auto count = oldest_to_rewrite(files, options_.free_bytes() / free_space_share, newest);
+    const auto space = options_.free_bytes() / free_space_share;
+    const auto count = oldest_to_rewrite(files, space, newest, cost_max);
     if (count == 0) break;
     const auto oldest = files.front().blob_file_number;
     // RocksDB multiplies this with the number of files and rounds down.

@@ -6,7 +6,7 @@
 //   merge:    each level into the next one, a few files at a time. Drops what was deleted or
 //             replaced, and removes blob files that are empty now
 //   combine:  the small files that these rounds flush, so that reads need not search them all
-//   rewrite:  the oldest blob files with garbage, as many at a time as free space allows
+//   rewrite:  the blob files up to those with garbage, as many at a time as free space allows
 //
 // CompactRange would do the same, but it also flushes, which starts a new log (rocks_store.cc).
 
@@ -52,8 +52,9 @@ class Reclaimer {
   // These functions block, and skip steps for which the disk has no space.
   rocksdb::Status merge(rocksdb::ColumnFamilyHandle* family);
   rocksdb::Status combine(rocksdb::ColumnFamilyHandle* family);
-  // `family` has blob files.
-  rocksdb::Status rewrite(rocksdb::ColumnFamilyHandle* family);
+  // `family` has blob files. Copies at most `cost_max` bytes, which is not zero, for each that it
+  // expects to free.
+  rocksdb::Status rewrite(rocksdb::ColumnFamilyHandle* family, std::uint64_t cost_max);
   // True if a step was skipped for lack of space, or because another compaction was running.
   bool has_left_some() const { return has_left_some_; }
 

@@ -49,6 +49,9 @@ constexpr std::uint64_t free_bytes_to_resume = 1024 * 1024;
 constexpr std::uint64_t stale_share = 64;
 // It also does when level 0 holds as much as this many full-sized files.
 constexpr std::uint64_t unmerged_files_max = 4;
+// It copies at most this many bytes of large values for each that it frees, to spare flash cards.
+constexpr std::uint64_t rewrite_cost_max = 8;
+constexpr std::uint64_t urgent_rewrite_cost_max = 256;
 
 // The free space below which the store is short of it.
 std::uint64_t short_below(std::uint64_t needed_bytes, std::uint64_t disk_bytes) {
@@ -110,6 +113,7 @@ struct RocksStore::Impl {
   std::atomic<std::uint64_t> stale_records = 0;
   std::atomic<std::uint64_t> stale_rescued = 0;
   std::atomic<bool> has_left_some = false;  // The last call of free_space() could not finish.
+  std::atomic<bool> has_spared_values = false;  // An urgent call would free more of them.
   bool is_short = false;         // RocksDB does not compact by itself: see update_compaction_mode.
   std::uint64_t file_bytes = 0;  // See file_bytes_on().
   std::atomic<bool> is_nearly_full = false;  // An append to the log may fail.
@@ -596,7 +600,8 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
     return impl_->is_ending ? core::Result<void>{} : awaited;
   }
   // Values are large, and merging their entries costs little.
-  const bool has_values = impl_->stale_values > 0;
+  const bool has_values = impl_->stale_values > 0 || (is_urgent && impl_->has_spared_values);
+  if (has_values) impl_->has_spared_values = !is_urgent;
   const bool has_stale_records = is_urgent ? impl_->stale_records > 0 : impl_->is_much_stale();
   const bool has_records = has_stale_records || impl_->is_much_unmerged();
   // Even the log of an idle node grows, and only a flush gives its space back to the ballast.
@@ -616,7 +621,8 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   lock.unlock();
   rocksdb::Status status;
   if (has_values) status = reclaimer.merge(impl_->families[values]);
-  if (has_values && status.ok()) status = reclaimer.rewrite(impl_->families[values]);
+  const auto cost_max = is_urgent ? urgent_rewrite_cost_max : rewrite_cost_max;
+  if (has_values && status.ok()) status = reclaimer.rewrite(impl_->families[values], cost_max);
   if (has_records && status.ok()) status = reclaimer.merge(impl_->families[records]);
   if (stale_rescued > 0 && status.ok()) status = reclaimer.merge(impl_->families[rescue]);
   for (const auto family : {records, values}) {
@@ -640,7 +646,7 @@ core::Result<bool> RocksStore::compact_removed() {
   Reclaimer reclaimer{
       *impl_->db, {impl_->file_bytes, [this] { return impl_->free_bytes(); }, impl_->is_ending}};
   auto status = reclaimer.merge(impl_->families[values]);
-  if (status.ok()) status = reclaimer.rewrite(impl_->families[values]);
+  if (status.ok()) status = reclaimer.rewrite(impl_->families[values], UINT64_MAX);
   if (status.ok()) status = reclaimer.merge(impl_->families[records]);
   if (!status.ok() && !impl_->is_ending && !impl_->want->note(status))
     return failure(status, impl_->path);

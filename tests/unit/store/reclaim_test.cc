@@ -59,6 +59,23 @@ class ShortStore {
     Reclaimer reclaimer{*db, {mebibyte, [] { return 4 * mebibyte; }, is_cancelled_}};
     REQUIRE(reclaimer.combine(db->DefaultColumnFamily()).ok());
   }
+  // Each file gets ten values of 20 kB.
+  void put_blob_files(std::uint64_t count) {
+    for (std::uint64_t number = 0; number < 10 * count; ++number) {
+      REQUIRE(db->Put({}, std::to_string(number), make_noise(20'000, number)).ok());
+      if (number % 10 == 9) REQUIRE(db->Flush({}).ok());
+    }
+  }
+  void rewrite(std::uint64_t free_bytes, std::uint64_t cost_max) {
+    merge(free_bytes);
+    Reclaimer reclaimer{*db, {mebibyte, [=] { return free_bytes; }, is_cancelled_}};
+    REQUIRE(reclaimer.rewrite(db->DefaultColumnFamily(), cost_max).ok());
+  }
+  std::uint64_t blob_bytes() const {
+    rocksdb::ColumnFamilyMetaData found;
+    db->GetColumnFamilyMetaData(&found);
+    return found.blob_file_size;
+  }
   void put_long_keys(std::uint64_t begin, std::uint64_t end) {
     for (auto number = begin; number < end; ++number)
       REQUIRE(db->Put({}, long_key(number), "").ok());
@@ -105,15 +122,36 @@ class ShortStore {
 
 TEST_CASE("a merge copies no large values, because it has no space for them") {
   ShortStore store{values};
-  for (std::uint64_t number = 0; number < 80; ++number) {
-    REQUIRE(store.db->Put({}, std::to_string(number), make_noise(20'000, number)).ok());
-    if (number % 10 == 9) REQUIRE(store.db->Flush({}).ok());
-  }
+  store.put_blob_files(8);
   const auto before = store.blob_files();
   REQUIRE(store.db->Delete({}, "79").ok());
   store.merge(100'000);
   CHECK(store.deletions() == 0);
   CHECK(store.blob_files() == before);
+}
+
+TEST_CASE("deleted large values are freed although more older ones precede them than fit") {
+  ShortStore store{values};
+  store.put_blob_files(20);
+  store.merge(1024 * mebibyte);
+  const auto before = store.blob_bytes();
+  for (std::uint64_t number = 120; number < 200; number += 2)
+    REQUIRE(store.db->Delete({}, std::to_string(number)).ok());
+  store.rewrite(mebibyte, 8);
+  CHECK(store.blob_bytes() <= before - 40 * 20'000);
+}
+
+TEST_CASE("one deleted large value is freed only if copying the older ones is worth it") {
+  ShortStore store{values};
+  store.put_blob_files(8);
+  store.merge(1024 * mebibyte);
+  const auto files = store.blob_files();
+  const auto before = store.blob_bytes();
+  REQUIRE(store.db->Delete({}, "79").ok());
+  store.rewrite(1024 * mebibyte, 8);
+  CHECK(store.blob_files() == files);
+  store.rewrite(1024 * mebibyte, 256);
+  CHECK(store.blob_bytes() <= before - 20'000);
 }
 
 TEST_CASE("a few deletes of long keys are merged although they are spread over the whole store") {
