@@ -112,7 +112,7 @@ struct RocksStore::Impl {
   std::atomic<std::uint64_t> stale_values = 0;  // Those that lie apart.
   std::atomic<std::uint64_t> stale_records = 0;
   std::atomic<std::uint64_t> stale_rescued = 0;
-  std::atomic<bool> has_left_some = false;  // The last call of free_space() could not finish.
+  std::atomic<bool> has_left_some = false;      // The last call of free_space() could not finish.
   std::atomic<bool> has_spared_values = false;  // An urgent call would free more of them.
   bool is_short = false;         // RocksDB does not compact by itself: see update_compaction_mode.
   std::uint64_t file_bytes = 0;  // See file_bytes_on().
