@@ -214,8 +214,8 @@ class PartitionerFactory final : public rocksdb::SstPartitionerFactory {
 };
 
 // How many of the oldest blob files to rewrite in the next pass, whose values must fit into
-// `space`. RocksDB can only rewrite the oldest files, so those without garbage are copied, too, if
-// they precede enough of it.
+// `space`. RocksDB can only rewrite the oldest files, so clean files are copied, too, if the files
+// after them hold enough garbage.
 std::size_t oldest_to_rewrite(const std::vector<rocksdb::BlobMetaData>& files, std::uint64_t space,
                               std::uint64_t newest, std::uint64_t cost_max) {
   std::size_t fitting = 0;

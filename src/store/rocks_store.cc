@@ -47,9 +47,9 @@ constexpr auto space_check_interval = 200ms;  // Between two checks for free spa
 constexpr std::uint64_t free_bytes_to_resume = 1024 * 1024;
 // Unless it is urgent, free_space() rewrites the records when at least one of this many is stale.
 constexpr std::uint64_t stale_share = 64;
-// It also does when level 0 holds as much as this many full-sized files.
+// free_space() also merges the records once level 0 is as large as this many full files.
 constexpr std::uint64_t unmerged_files_max = 4;
-// It copies at most this many bytes of large values for each that it frees, to spare flash cards.
+// To spare flash cards, free_space() copies at most this many bytes of large values per byte freed.
 constexpr std::uint64_t rewrite_cost_max = 8;
 constexpr std::uint64_t urgent_rewrite_cost_max = 256;
 
