@@ -242,6 +242,23 @@ TEST_CASE("a node that has been apart is not in sync during the last minute of i
   CHECK(host.has_noticed("clock no longer disagrees"));
 }
 
+TEST_CASE("a lead of under a minute also keeps a node from being in sync") {
+  Listener host;
+  host.step_wall(40s);
+  host.pass(1min);
+  REQUIRE(host.node.status(host.now).is_ready());
+  host.set("k", "v");
+  host.keep_hearing(0s, with_source);
+  const auto status = host.node.status(host.now);
+  REQUIRE(status.date_lead_ms > 30'000);
+  CHECK(status.readiness == Readiness::clock_off);
+  CHECK(status.why_not_ready().contains("ahead, because a clock was"));
+  CHECK(answer(host.set("k", "w")) == "OK");
+
+  for (int round = 0; round < 8; ++round) host.keep_hearing(0s, with_source);
+  CHECK(host.node.status(host.now).is_ready());
+}
+
 TEST_CASE("the warning about a member with a lead outlasts a break in its timestamps") {
   Listener host;
   host.deliver(WallClockChecked{true});
