@@ -587,12 +587,6 @@ std::string advice_about_wall_error(std::int64_t error_ms) {
          "starling members shows the offsets";
 }
 
-std::string lead_text(const Status& status) {
-  return fmt::format("node time is {} ahead, because a clock was; it will be right again in {}",
-                     span_text(status.date_lead_ms),
-                     span_text(stability::end_of_lead_ms(status.date_lead_ms)));
-}
-
 // Empty unless the node subtracts an earlier error from the wall clock, without a source to check.
 std::string assumed_error_text(const Status& status) {
   const auto assumed_ms = status.date_lead_ms - status.clock_lead_ms;
@@ -620,7 +614,7 @@ std::optional<Finding> clock(const Facts& facts) {
             where + " shows \"RTC in local TZ: yes\", run timedatectl set-local-rtc 0 there"};
   }
   if (status.date_lead_ms > core::limits::clock_jump_ms)
-    return Finding{"clock", Level::warning, lead_text(status),
+    return Finding{"clock", Level::warning, status.lead_text(),
                    "wait; TTLs that were set earlier last longer until then"};
   if (auto text = assumed_error_text(status); !text.empty()) {
     return Finding{"clock", Level::warning, std::move(text),
@@ -1084,7 +1078,7 @@ std::vector<Finding> findings_of(const Measurements& from, const Sights& sights,
 
 std::string clock_problem_text(const node::Status& status) {
   if (auto text = status.clock_text(); !text.empty()) return text;
-  if (status.date_lead_ms > core::limits::clock_jump_ms) return lead_text(status);
+  if (status.date_lead_ms > core::limits::clock_jump_ms) return status.lead_text();
   if (!status.has_time_source) return assumed_error_text(status);
   const auto error_ms = wall_error_ms(status).value_or(0);
   return std::abs(error_ms) > core::limits::clock_close_ms ? wall_error_text("this host", error_ms)

@@ -129,7 +129,14 @@ const MemberStatus* Status::member_apart() const {
 
 std::string Status::clock_text() const {
   if (const auto* const member = member_apart()) return member->clock_gap->text(member->name);
-  return readiness == Readiness::clock_off ? "its time differs from that of a member" : "";
+  if (readiness != Readiness::clock_off) return {};
+  if (date_lead_ms > core::limits::clock_close_ms) return lead_text();
+  return "its time differs from that of a member";
+}
+
+std::string Status::lead_text() const {
+  return fmt::format("node time is {} ahead, because a clock was; it will be right again in {}",
+                     span_text(date_lead_ms), span_text(stability::end_of_lead_ms(date_lead_ms)));
 }
 
 std::string Status::stall_text() const {

@@ -370,6 +370,8 @@ struct Status {
   const MemberStatus* member_apart() const;
   // A clause about that member; empty if there is none, and this node's time is not in doubt.
   std::string clock_text() const;
+  // A clause about this node's lead, and when it ends.
+  std::string lead_text() const;
   // A clause that starts with "cannot catch up" and gives the cause; empty without a `stall`.
   std::string stall_text() const;
   bool is_removed() const {

@@ -274,10 +274,20 @@ void ClockGuard::ask_for_timestamp(core::NodeId peer) {
   if (joining_.hears(peer)) shared_.send_frame(peer, gossip::HeartbeatRequest{});
 }
 
+std::int64_t ClockGuard::lead_over(const Heard& heard) const {
+  const auto ours = clock_.node_time();
+  const auto theirs = heard.time_at(clock_.instant());
+  // A delay makes its time look early, too, but does not change its lead.
+  return std::min(ours.ms - theirs.ms, ours.lead_ms() - theirs.lead_ms());
+}
+
 bool ClockGuard::may_be_off() const {
   if (is_off()) return true;
   // Its stamps never leave it, so its time cannot keep it from replicating.
   if (shared_.options.is_satellite) return false;
+  // A lead that is too short to set two nodes apart still delays writes, and ends TTLs early.
+  const auto is_behind = [this](const auto& one) { return lead_over(one.second) > clock_jump_ms; };
+  if (std::ranges::any_of(heard_, is_behind)) return true;
   if (clock_.is_confirmed()) return false;
   const auto ours = own_clock();
   return std::ranges::any_of(heard_, [&](const auto& one) {
@@ -314,9 +324,7 @@ bool ClockGuard::upholds_verdict(const Heard& heard) const {
   if (verdict_ == Verdict::member_is_off) return std::abs(theirs.ms - ours.ms) > clock_in_step_ms;
   if (verdict_ != Verdict::off) return false;
   // The member accepts our latest writes only when it can follow our time.
-  if (ours.ms - theirs.ms <= clock_close_ms) return false;
-  // A delay makes its time look early, too, but does not change its lead.
-  return ours.lead_ms() - theirs.lead_ms() > clock_close_ms;
+  return lead_over(heard) > clock_close_ms;
 }
 
 void ClockGuard::update_verdict() {

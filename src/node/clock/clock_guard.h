@@ -46,7 +46,8 @@ class ClockGuard {
   // At the last poll(), this node was apart from a member, and its own time was the wrong one.
   // If a lead was the cause, this lasts until the lead has ended.
   bool is_off() const { return verdict_ == Verdict::off; }
-  // Also true in the seconds that this verdict takes, unless a member has confirmed the time.
+  // Also true in the seconds that this verdict takes, unless a member has confirmed the time,
+  // and while a lead puts this node over ten seconds ahead of a member.
   bool may_be_off() const;
 
   // Asked before the writes of a clock that was far ahead are set aside. After false, it is asked
@@ -92,6 +93,8 @@ class ClockGuard {
   void go_back_to(std::int64_t time_ms);
   void ask_for_timestamps();
   void ask_for_timestamp(core::NodeId peer);
+  // How many milliseconds this node is ahead of that member because of its own lead.
+  std::int64_t lead_over(const Heard& heard) const;
   // Whether the present verdict still holds for this member, although gap_to() finds no gap.
   bool upholds_verdict(const Heard& heard) const;
   void update_verdict();
