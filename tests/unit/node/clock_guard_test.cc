@@ -199,6 +199,19 @@ TEST_CASE("a node that is ahead promises nothing, and restarts at the date of a 
   CHECK(saved_by(host).fast_by_ms == hour_ms);
 }
 
+TEST_CASE("a node warns if it subtracts an earlier error from a clock that it cannot check") {
+  const stability::SavedClock saved{.date_ms = testing::noon.wall.ms - 10 * hour_ms,
+                                    .fast_by_ms = hour_ms};
+  auto persisted = with_lease();
+  persisted.clock = saved.encode();
+  for (const bool has_ntp : {false, true}) {
+    Listener host{persisted};
+    host.deliver(WallClockChecked{has_ntp});
+    for (int second = 0; second < 5; ++second) host.pass(1s);
+    CHECK(host.has_noticed("assumes that the clock on this host is still 60 min") != has_ntp);
+  }
+}
+
 TEST_CASE("a write raises the floor in its own batch, even if the lease already covers it") {
   Listener host;
   host.step_wall(1h);
