@@ -253,6 +253,21 @@ void ClockGuard::poll() {
   }
   ask_for_timestamps();
   update_verdict();
+  warn_of_assumed_error();
+}
+
+// Without a source, nothing shows whether the hardware clock has been fixed since the last boot.
+void ClockGuard::warn_of_assumed_error() {
+  if (shared_.options.is_satellite || clock_.date().has_source()) return;
+  if (clock_.uptime() < limits::clock_first_timestamp_timeout) return;
+  const auto assumed_ms = clock_.node_time().lead_ms() - clock_.ahead_of_wall_ms();
+  if (assumed_ms <= clock_jump_ms || std::exchange(has_warned_of_error_, true)) return;
+  shared_.out.immediately(core::Notice{
+      core::Severity::warning, "clock",
+      fmt::format("this node assumes that the clock on this host is still {} ahead; if it is not, "
+                  "new TTLs end that much early and writes can lose to older ones, until the node "
+                  "reaches a time server or a member",
+                  span_text(assumed_ms))});
 }
 
 // An earlier date counts only after several timestamps. A metered link could take a minute for

@@ -98,6 +98,7 @@ class ClockGuard {
   // Whether the present verdict still holds for this member, although gap_to() finds no gap.
   bool upholds_verdict(const Heard& heard) const;
   void update_verdict();
+  void warn_of_assumed_error();
   bool must_tell_evidence(core::NodeId peer) const;
   AdminResult follow_by_command(const std::string& member);
 
@@ -113,6 +114,7 @@ class ClockGuard {
   core::Instant asked_at_{};
   bool had_lead_ = false;  // These two: at the last poll().
   bool was_confirmed_ = false;
+  bool has_warned_of_error_ = false;
   Verdict verdict_ = Verdict::in_step;
 };
 

@@ -201,6 +201,8 @@ def cause_of(notice, conditions):
             return "an absent member holds back purges"
         case "log", "clock" if holds("ahead", {*named, notice.host}):
             return "a clock was ahead"
+        case "log", "clock" if "assumes that the clock" in notice.text:
+            return "a clock was ahead at an earlier boot"
         case "log", _ if "restarting to continue" in notice.text and holds("ahead", {notice.host}):
             return "a clock was ahead"
         case _, "identity" | "membership" | "member" | "roster" | "sync" | "catch-up" if holds("returning", {*named, notice.host}):
