@@ -235,6 +235,19 @@ def greedy_neighbour(cluster, disk):
     equal(ballast.stat().st_size > size * 3 // 4, True, "most of the ballast is left")
 
 
+def regrow_ballast(cluster, disk):
+    """Borrowed space also comes back when no file is deleted, for example when a deleted one is closed."""
+    b = cluster["b"]
+    ballast = disk.folder / "ballast"
+    wait_until(ballast.exists, 10, "the ballast")
+    for _ in range(3):
+        disk.fill()
+        wait_until(lambda: b.metrics()["starling_disk_full"], 10, "a full disk")
+        size = ballast.stat().st_size
+        os.truncate(ballast, size - (2 << 20))
+        wait_until(lambda: ballast.stat().st_size > size - (1 << 20), 10, "the ballast has regrown")
+
+
 def rejoin_without_space(cluster, disk):
     """A join saves a key and a secret in files of their own."""
     a, b = cluster.nodes
@@ -295,6 +308,7 @@ def main():
     cases = [
         ("a node reports its full disk, serves reads, restarts, recovers, and loses no write", play, 2),
         ("it starts although another program takes every free byte", greedy_neighbour, 2),
+        ("the ballast takes back the space that it has lent", regrow_ballast, 2),
         ("a removed node rejoins although its disk has no free byte", rejoin_without_space, 2),
         ("a worker can record the job that it has popped", popped_job, 2, {"queues.allow_pops": [""]}),
         ("a full node purges once a lost member is forgotten", purge_on_full_disk, 3, {"disk_full": "16MiB", "disk_tight": "20MiB"}),
