@@ -137,6 +137,7 @@ bool Ballast::grow_to(std::uint64_t size) const {
 
 // If the file system cannot reserve, there is no ballast.
 void Ballast::allocate() const {
+  if (lent_bytes() > 0) return regrow();
   const std::scoped_lock lock{ballast_resizing};
   const auto full = full_bytes();
   if (bytes() >= full || measure().free_bytes < free_space_factor * full) return;

@@ -40,7 +40,7 @@ class Ballast {
 
   // Leaves `is_out_of_space` unset, which only the store knows.
   DiskUse measure() const;
-  // Blocks. Gives the file its full size, if the disk has several times as much free.
+  // Blocks. Creates the file if the disk has several times its size free, or else regrows it.
   void allocate() const;
   // Blocks. Frees all its space; false if there was no file. The file is deleted, and so does not
   // regrow, if nothing has borrowed from it: some file systems do not allocate in advance.

@@ -723,7 +723,8 @@ DiskUse RocksStore::measure_disk() {
   }
   use.history = impl_->history->usage();
   use.stale = impl_->stale_values + impl_->stale_records;
-  if (!use.is_out_of_space) impl_->ballast.allocate();
+  // A deleted file keeps its blocks until it is closed, so the ballast may have missed them.
+  if (!impl_->want->is_there) impl_->ballast.allocate();
   return use;
 }
 

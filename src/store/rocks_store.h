@@ -82,7 +82,7 @@ class RocksStore final : public ports::Store {
   // hard-linked if possible.
   core::Result<void> checkpoint(const std::string& folder) const;
 
-  // Blocks. Also recreates the ballast file if it is missing; call it regularly.
+  // Blocks. Also creates or regrows the ballast file; call it regularly.
   DiskUse measure_disk();
   // May block for a long time. Reclaims the space of deleted and replaced records. Call it
   // repeatedly while DiskUse::is_short is set, because automatic compaction is off then. Unless
