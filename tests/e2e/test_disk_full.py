@@ -2,7 +2,7 @@
 starts again in this state. When there is room again it recovers by itself, and no acknowledged write is missing. If the
 values of the cluster themselves have filled it, deletes on any node give the space back.
 
-The disk is a tmpfs of a few MiB. The test needs the right to mount.
+The disk is a tmpfs of a few MiB, or ext4 on a loop device. The test needs the right to mount.
 """
 import contextlib
 import functools
@@ -17,6 +17,7 @@ import tempfile
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from loop_disk import LoopDisk  # noqa: E402
 from resp import ReplyError  # noqa: E402
 from side_by_side import side_by_side  # noqa: E402
 
@@ -52,6 +53,14 @@ class Disk:
 
     def free(self):
         os.unlink(self.filler)
+
+
+class Ext4Disk(Disk):
+    """The test runs as root, so it also fills the reserve, which df does not show as available."""
+
+    def mount(self):
+        self.folder.parent.mkdir(parents=True, exist_ok=True)
+        return LoopDisk(self.folder.with_name("image"), self.folder, DISK_MIB).make() is None
 
 
 class Writer:
@@ -291,10 +300,10 @@ def missing_or_down(node, values):
         return ["edge-b does not answer"]
 
 
-def on_small_disk(sentence, story, *arguments):
+def on_small_disk(sentence, story, *arguments, kind=Disk):
     with checks.case(sentence), tempfile.TemporaryDirectory(prefix="starling-") as folder:
         cluster = Cluster(pathlib.Path(folder, "cluster"), *arguments)
-        disk = Disk(cluster["b"].folder / "data")
+        disk = kind(cluster["b"].folder / "data")
         if not disk.mount():
             sys.exit("this test needs the right to mount a small disk: run it as root")
         try:
@@ -315,7 +324,8 @@ def main():
         ("a node that is full of expired values frees them, and catches up by itself", drop_expired_values, 2),
         ("if the live data does not fit, doctor says so, and a larger disk helps", enlarge_for_live_data, 2),
     ]
-    side_by_side(checks, *(functools.partial(on_small_disk, *case) for case in cases))
+    on_ext4 = functools.partial(on_small_disk, "the ballast regrows within root's reserve", regrow_ballast, 2, kind=Ext4Disk)
+    side_by_side(checks, on_ext4, *(functools.partial(on_small_disk, *case) for case in cases))
     checks.end()
 
 
