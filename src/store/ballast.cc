@@ -156,8 +156,15 @@ bool Ballast::lend(std::uint64_t wanted) const {
 
 void Ballast::regrow() const {
   const std::scoped_lock lock{ballast_resizing};
-  const auto more = std::min(lent_bytes(), measure().free_bytes);
-  if (more > 0) grow_to(bytes() + more);
+  std::error_code error;
+  const auto space = fs::space(directory_, error);
+  if (error) return;
+  // Once root has filled the disk, freed blocks go to its reserve and never become available. Only
+  // an attempt tells whether we may use them. If it fails halfway, ext4 keeps the first part.
+  for (const std::uint64_t limit : {space.available, space.free}) {
+    const auto more = std::min(lent_bytes(), limit);
+    if (more > 0) grow_to(bytes() + more);
+  }
 }
 
 bool Ballast::drop() const {
