@@ -16,6 +16,7 @@
 #include <fstream>
 #include <functional>
 #include <map>
+#include <set>
 #include <sstream>
 #include <thread>
 #include <utility>
@@ -331,6 +332,48 @@ TEST_CASE("new files are merged although there is no room to rewrite the level b
     REQUIRE(store.free_space(true).has_value());
   }
   CHECK(shrinks_below(count * bytes * 3 / 2, path));
+}
+
+std::set<fs::path> tables_in(const std::string& path) {
+  std::set<fs::path> tables;
+  for (const auto& entry : fs::directory_iterator{path}) {
+    if (entry.path().extension() == ".sst") tables.insert(entry.path());
+  }
+  return tables;
+}
+
+TEST_CASE("a full store is rewritten only for deletes that add noticeably to its free space") {
+  constexpr std::size_t count = 20'000;
+  constexpr std::size_t large_count = 100;
+  const auto env = rocksdb::NewCompositeEnv(std::make_shared<SmallDisk>(16'000'000));
+  const testing::TemporaryDirectory directory;
+  const auto path = directory.file("store");
+  auto opened = RocksStore::open({.path = path, .env = env.get()});
+  REQUIRE(opened.has_value());
+  auto& store = **opened;
+  std::vector<testing::Write> changes;
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto value = make_noise(i < large_count ? 4'000 : 10, i);
+    changes.push_back(make_change(std::to_string(i), make_value(i + 1, value)));
+  }
+  REQUIRE(store.write_blocking(batch_of(changes)).has_value());
+  REQUIRE(store.free_space(true).has_value());
+  const auto delete_key = [&](std::size_t i) {
+    const auto& old = changes[i].after;
+    const testing::Write change{changes[i].key, old.head, make_tombstone(2 * count),
+                                old.value.size()};
+    REQUIRE(store.write_blocking(batch_of({change})).has_value());
+  };
+
+  const auto tables = tables_in(path);
+  delete_key(0);
+  REQUIRE(store.free_space(true).has_value());
+  CHECK(std::ranges::includes(tables, tables_in(path)));
+
+  const auto bytes = bytes_on_disk(path);
+  for (std::size_t i = 1; i < large_count; ++i) delete_key(i);
+  REQUIRE(store.free_space(true).has_value());
+  CHECK(shrinks_below(bytes - 300'000, path));
 }
 
 TEST_CASE("a new store has all column families and its format") {
