@@ -45,7 +45,8 @@ namespace {
 
 constexpr auto space_check_interval = 200ms;  // Between two checks for free space.
 constexpr std::uint64_t free_bytes_to_resume = 1024 * 1024;
-// Unless it is urgent, free_space() rewrites the records when at least one of this many is stale.
+// free_space() rewrites the records when one of this many is stale. If it is urgent, it also does
+// when that would add this part to the free space. Less would hardly help to accept writes again.
 constexpr std::uint64_t stale_share = 64;
 // free_space() also merges the records once level 0 is as large as this many full files.
 constexpr std::uint64_t unmerged_files_max = 4;
@@ -111,6 +112,7 @@ struct RocksStore::Impl {
   // What was deleted or replaced since free_space() last gave it back.
   std::atomic<std::uint64_t> stale_values = 0;  // Those that lie apart.
   std::atomic<std::uint64_t> stale_records = 0;
+  std::atomic<std::uint64_t> stale_bytes = 0;  // Of those records. An estimate, rather too high.
   std::atomic<std::uint64_t> stale_rescued = 0;
   std::atomic<bool> has_left_some = false;      // The last call of free_space() could not finish.
   std::atomic<bool> has_spared_values = false;  // An urgent call would free more of them.
@@ -146,6 +148,7 @@ struct RocksStore::Impl {
     if (db) db->Close();
   }
 
+  void count_stale(core::BytesView key, std::optional<std::size_t> value_bytes);
   void compose_removals(rocksdb::WriteBatch& out, const ports::Batch& batch);
   rocksdb::WriteBatch compose(const ports::Batch& batch, const std::vector<core::Bytes>& outdated);
   core::Result<std::vector<core::Bytes>> find_outdated(const ports::Batch& batch) const;
@@ -323,10 +326,18 @@ core::Result<std::vector<core::Bytes>> Impl::find_outdated(const ports::Batch& b
   return outdated;
 }
 
+// `value_bytes`: none if the length of the old value is unknown.
+void Impl::count_stale(core::BytesView key, std::optional<std::size_t> value_bytes) {
+  constexpr std::size_t head_bytes = 64;
+  constexpr std::size_t inline_bytes_max = value_apart_bytes_min;
+  const auto inline_bytes = std::min(value_bytes.value_or(inline_bytes_max), inline_bytes_max);
+  ++stale_records;
+  stale_bytes += 2 * (key.size() + head_bytes) + inline_bytes;  // With its purge entry.
+}
+
 // `outdated`: from find_outdated().
 rocksdb::WriteBatch Impl::compose(const ports::Batch& batch,
                                   const std::vector<core::Bytes>& outdated) {
-  stale_records += batch.removals.size();
   // A WriteBatch without size limit and protection bytes cannot fail here.
   rocksdb::WriteBatch out{batch.bytes};
   core::Bytes encoded;
@@ -342,7 +353,7 @@ rocksdb::WriteBatch Impl::compose(const ports::Batch& batch,
     } else {
       out.Delete(families[records], slice(change.key));
     }
-    ++stale_records;
+    count_stale(change.key, change.value.size());
   }
   stale_rescued += batch.rescues_dropped.size();
   for (const auto& list_key : batch.rescues_dropped) out.Delete(families[rescue], slice(list_key));
@@ -375,7 +386,7 @@ rocksdb::WriteBatch Impl::compose(const ports::Batch& batch,
 void Impl::compose_write(rocksdb::WriteBatch& out, const ports::Change& change) {
   const auto key = change.key;
   STARLING_ASSERT(core::is_in_a_space(key));
-  if (change.before) ++stale_records;
+  if (change.before) count_stale(key, change.before_bytes);
   const auto old_entry = change.before ? purgeable_from(*change.before) : std::nullopt;
   const auto new_entry = purgeable_from(change.after);
   if (old_entry && old_entry != new_entry)
@@ -426,6 +437,7 @@ void Impl::compose_removals(rocksdb::WriteBatch& out, const ports::Batch& batch)
     const bool has_entry = entry && !(purged && purged->contains(key, before));
     if (has_entry) out.Delete(families[records], purge_key(*entry, key));
     out.Delete(families[records], slice(key));
+    count_stale(key, before.tombstone ? std::optional<std::size_t>{0} : std::nullopt);
     // A tombstone has no value: the write that made it has deleted it.
     if (before.tombstone) continue;
     if (may_be_stored(value_key(key, before.stamp))) retire_value(out, key, before.stamp);
@@ -602,8 +614,9 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   // Values are large, and merging their entries costs little.
   const bool has_values = impl_->stale_values > 0 || (is_urgent && impl_->has_spared_values);
   if (has_values) impl_->has_spared_values = !is_urgent;
-  const bool has_stale_records = is_urgent ? impl_->stale_records > 0 : impl_->is_much_stale();
-  const bool has_records = has_stale_records || impl_->is_much_unmerged();
+  // Even one delete can span the whole store, because its purge entry lies far from its key.
+  const bool would_help = is_urgent && impl_->stale_bytes > impl_->free_bytes() / stale_share;
+  const bool has_records = would_help || impl_->is_much_stale() || impl_->is_much_unmerged();
   // Even the log of an idle node grows, and only a flush gives its space back to the ballast.
   const bool has_long_log =
       impl_->ballast.lent_bytes() > 0 && impl_->log_bytes() >= free_bytes_to_resume;
@@ -614,6 +627,7 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   }
   const auto stale_values = impl_->stale_values.exchange(0);
   const auto stale_records = has_records ? impl_->stale_records.exchange(0) : 0;
+  const auto stale_bytes = has_records ? impl_->stale_bytes.exchange(0) : 0;
   std::unique_lock lock{impl_->writing};  // A batch is counted as stale before it is written.
   STARLING_TRY(impl_->flush_between_writes());
   Reclaimer reclaimer{
@@ -635,6 +649,7 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   if (impl_->has_left_some) {
     impl_->stale_values += stale_values;
     impl_->stale_records += stale_records;
+    impl_->stale_bytes += stale_bytes;
     impl_->stale_rescued += stale_rescued;
   }
   return {};
@@ -887,6 +902,7 @@ core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& o
   impl->update_compaction_mode(disk);
   // The last process may have deleted any amount.
   impl->stale_values = impl->stale_records = impl->stale_rescued = 1;
+  impl->stale_bytes = std::numeric_limits<std::uint64_t>::max() / 2;
   STARLING_TRY(impl->open_history());
   impl->reader.emplace(impl->path, *db, impl->families, *impl->history);
   return std::make_unique<RocksStore>(std::move(impl));

@@ -85,8 +85,8 @@ class RocksStore final : public ports::Store {
   // Blocks. Also creates or regrows the ballast file; call it regularly.
   DiskUse measure_disk();
   // May block for a long time. Reclaims the space of deleted and replaced records. Call it
-  // repeatedly while DiskUse::is_short is set, because automatic compaction is off then. Unless
-  // `is_urgent`, small records are only reclaimed once enough have accumulated. Also call it when
+  // repeatedly while DiskUse::is_short is set, because automatic compaction is off then. Small
+  // records wait until enough have accumulated, or fewer if `is_urgent`. Also call it when
   // DiskUse::is_out_of_space is set, to wait for space and resume writing. Errors are fatal.
   core::Result<void> free_space(bool is_urgent);
   // May block for a long time. Rewrites the files that still hold removed records, however few.
