@@ -287,6 +287,30 @@ TEST_CASE("the store goes on if the disk fills at any step of freeing space") {
   }
 }
 
+TEST_CASE("large values that were spared are still freed if the first urgent attempt fails") {
+  constexpr std::size_t large = 5'000;
+  Faulty faulty{8 * memory_bytes};
+  for (std::uint64_t number = 1; number <= 20; ++number)
+    REQUIRE(faulty.store->write_blocking(Faulty::batch(number, large)).has_value());
+  faulty.open();
+  ports::Batch removal;
+  removal.removals.push_back({core::encode_key("2"), make_value(2, make_noise(large, 2)).head});
+  REQUIRE(faulty.store->write_blocking(removal).has_value());
+  REQUIRE(faulty.store->free_space(false).has_value());
+  faulty.fill(".blob");
+  REQUIRE(faulty.store->free_space(true).has_value());
+  REQUIRE(faulty.disk.orders().refused > 0);
+
+  std::atomic<bool> has_copied = false;
+  faulty.disk.orders().set([&](Act act, const std::string& name) {
+    if (act == Act::append && name.ends_with(".blob")) has_copied = true;
+    return IOStatus::OK();
+  });
+  CHECK(faulty.store->free_space(true).has_value());
+  faulty.heal();
+  CHECK(has_copied);
+}
+
 TEST_CASE("if RocksDB does not go on although the disk has space, the store says so") {
   Faulty faulty;
   faulty.store.reset();

@@ -376,6 +376,23 @@ TEST_CASE("a full store is rewritten only for deletes that add noticeably to its
   CHECK(shrinks_below(bytes - 300'000, path));
 }
 
+TEST_CASE("a removed large value that there is no space to erase is not reported as erased") {
+  const auto env = rocksdb::NewCompositeEnv(std::make_shared<SmallDisk>(500'000));
+  const testing::TemporaryDirectory directory;
+  auto opened = RocksStore::open({.path = directory.file("store"), .env = env.get()});
+  REQUIRE(opened.has_value());
+  auto& store = **opened;
+  std::vector<testing::Write> changes;
+  for (std::size_t i = 0; i < 10; ++i)
+    changes.push_back(make_change(std::to_string(i), make_value(i + 1, make_noise(100'000, i))));
+  REQUIRE(store.write_blocking(batch_of(changes)).has_value());
+  REQUIRE(store.compact_removed().value());
+  ports::Batch removal;
+  removal.removals.push_back({changes[0].key, changes[0].after.head});
+  REQUIRE(store.write_blocking(removal).has_value());
+  CHECK_FALSE(store.compact_removed().value());
+}
+
 TEST_CASE("a new store has all column families and its format") {
   RocksHome home;
   home.close();
