@@ -213,10 +213,15 @@ class PartitionerFactory final : public rocksdb::SstPartitionerFactory {
   std::vector<std::string> boundaries_;
 };
 
-// How many of the oldest blob files to rewrite in the next pass, whose values must fit into
-// `space`. RocksDB can only rewrite the oldest files, so clean files are copied, too, if the files
-// after them hold enough garbage.
-std::size_t oldest_to_rewrite(const std::vector<rocksdb::BlobMetaData>& files, std::uint64_t space,
+// Two numbers of blob files, counted from the oldest.
+struct OldestFiles {
+  std::size_t fitting;     // Their values fit into the space.
+  std::size_t worthwhile;  // They hold enough garbage.
+};
+
+// RocksDB can only rewrite the oldest files, so clean files are copied, too, if the files after
+// them hold enough garbage.
+OldestFiles oldest_to_rewrite(const std::vector<rocksdb::BlobMetaData>& files, std::uint64_t space,
                               std::uint64_t newest, std::uint64_t cost_max) {
   std::size_t fitting = 0;
   std::size_t worthwhile = 0;
@@ -228,7 +233,7 @@ std::size_t oldest_to_rewrite(const std::vector<rocksdb::BlobMetaData>& files, s
     if (values <= space) fitting = i + 1;
     if (files[i].garbage_blob_bytes > 0 && values / cost_max <= garbage) worthwhile = i + 1;
   }
-  return std::min(fitting, worthwhile);
+  return {.fitting = fitting, .worthwhile = worthwhile};
 }
 
 // Another compaction has taken the file.
@@ -440,14 +445,16 @@ rocksdb::Status Reclaimer::rewrite(rocksdb::ColumnFamilyHandle* family, std::uin
   const auto newest = files.empty() ? 0 : files.back().blob_file_number;
   while (!options_.is_cancelled) {
     const auto space = options_.free_bytes() / free_space_share;
-    const auto count = oldest_to_rewrite(files, space, newest, cost_max);
+    const auto [fitting, worthwhile] = oldest_to_rewrite(files, space, newest, cost_max);
+    has_left_garbage_ = worthwhile > 0;
+    const auto count = std::min(fitting, worthwhile);
     if (count == 0) break;
     const auto oldest = files.front().blob_file_number;
     // RocksDB multiplies this with the number of files and rounds down.
     const auto share = (static_cast<double>(count) + 0.5) / static_cast<double>(files.size());
     if (auto status = rewrite_oldest(family, std::min(share, 1.0)); !status.ok()) return status;
     files = describe(db_, family).blob_files;
-    if (files.empty() || files.front().blob_file_number == oldest) break;  // It is still read.
+    if (!files.empty() && files.front().blob_file_number == oldest) break;  // It is still read.
   }
   return rocksdb::Status::OK();
 }

@@ -57,6 +57,8 @@ class Reclaimer {
   rocksdb::Status rewrite(rocksdb::ColumnFamilyHandle* family, std::uint64_t cost_max);
   // True if a step was skipped for lack of space, or because another compaction was running.
   bool has_left_some() const { return has_left_some_; }
+  // True if rewrite() did not reach all the garbage that was worth it.
+  bool has_left_garbage() const { return has_left_garbage_; }
 
  private:
   struct Compaction;
@@ -79,6 +81,7 @@ class Reclaimer {
   Options options_;
   const rocksdb::Snapshot* const flushed_;  // All that it sees is in table files.
   bool has_left_some_ = false;
+  bool has_left_garbage_ = false;
 };
 
 }

@@ -63,6 +63,17 @@ bool replaces_unreadable(const ports::Batch& batch) {
   return std::ranges::any_of(batch.records.writes(), &ports::Change::is_before_unreadable);
 }
 
+// What one round of the Reclaimer works on.
+struct Round {
+  bool has_values;
+  bool has_records;
+  bool has_rescued;
+  std::uint64_t cost_max;  // See Reclaimer::rewrite.
+};
+
+// See Reclaimer::has_left_garbage and has_left_some.
+enum class RoundEnd : std::uint8_t { done, garbage_left, steps_left };
+
 // Records whether a write failed because the disk is full. Turns off RocksDB's own recovery, which
 // would interfere with await_space.
 class NoSpaceListener final : public rocksdb::EventListener {
@@ -174,6 +185,7 @@ struct RocksStore::Impl {
   void update_compaction_mode(const DiskUse& use);
   core::Result<void> flush_all();
   core::Result<void> flush_between_writes();
+  core::Result<RoundEnd> reclaim(const Round& round);
   core::Result<void> await_space();
   core::Result<void> end_log();
   // True if the next write would begin a new log. The old log must be durable before the new one
@@ -606,6 +618,26 @@ core::Result<void> Impl::flush_between_writes() {
   return {};
 }
 
+// Blocks.
+core::Result<RoundEnd> Impl::reclaim(const Round& round) {
+  std::unique_lock lock{writing};  // A batch is counted as stale before it is written.
+  STARLING_TRY(flush_between_writes());
+  if (want->is_there) return RoundEnd::steps_left;
+  Reclaimer reclaimer{*db, {file_bytes, [this] { return free_bytes(); }, is_ending}};
+  lock.unlock();
+  rocksdb::Status status;
+  if (round.has_values) status = reclaimer.merge(families[values]);
+  if (round.has_values && status.ok()) status = reclaimer.rewrite(families[values], round.cost_max);
+  if (round.has_records && status.ok()) status = reclaimer.merge(families[records]);
+  if (round.has_rescued && status.ok()) status = reclaimer.merge(families[rescue]);
+  for (const auto family : {records, values}) {
+    if (status.ok()) status = reclaimer.combine(families[family]);
+  }
+  if (!status.ok() && !is_ending && !want->note(status)) return failure(status, path);
+  if (!status.ok() || reclaimer.has_left_some()) return RoundEnd::steps_left;
+  return reclaimer.has_left_garbage() ? RoundEnd::garbage_left : RoundEnd::done;
+}
+
 core::Result<void> RocksStore::free_space(bool is_urgent) {
   // If a flush or a compaction has found the disk full, no writer may be waiting.
   if (auto awaited = impl_->await_space(); !awaited) {
@@ -613,7 +645,6 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   }
   // Values are large, and merging their entries costs little.
   const bool has_values = impl_->stale_values > 0 || (is_urgent && impl_->has_spared_values);
-  if (has_values) impl_->has_spared_values = !is_urgent;
   // Even one delete can span the whole store, because its purge entry lies far from its key.
   const bool would_help = is_urgent && impl_->stale_bytes > impl_->free_bytes() / stale_share;
   const bool has_records = would_help || impl_->is_much_stale() || impl_->is_much_unmerged();
@@ -628,24 +659,14 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   const auto stale_values = impl_->stale_values.exchange(0);
   const auto stale_records = has_records ? impl_->stale_records.exchange(0) : 0;
   const auto stale_bytes = has_records ? impl_->stale_bytes.exchange(0) : 0;
-  std::unique_lock lock{impl_->writing};  // A batch is counted as stale before it is written.
-  STARLING_TRY(impl_->flush_between_writes());
-  Reclaimer reclaimer{
-      *impl_->db, {impl_->file_bytes, [this] { return impl_->free_bytes(); }, impl_->is_ending}};
-  lock.unlock();
-  rocksdb::Status status;
-  if (has_values) status = reclaimer.merge(impl_->families[values]);
-  const auto cost_max = is_urgent ? urgent_rewrite_cost_max : rewrite_cost_max;
-  if (has_values && status.ok()) status = reclaimer.rewrite(impl_->families[values], cost_max);
-  if (has_records && status.ok()) status = reclaimer.merge(impl_->families[records]);
-  if (stale_rescued > 0 && status.ok()) status = reclaimer.merge(impl_->families[rescue]);
-  for (const auto family : {records, values}) {
-    if (status.ok()) status = reclaimer.combine(impl_->families[family]);
-  }
-  if (!status.ok() && !impl_->is_ending && !impl_->want->note(status)) {
-    return failure(status, impl_->path);
-  }
-  impl_->has_left_some = !status.ok() || reclaimer.has_left_some();
+  const Round round{.has_values = has_values,
+                    .has_records = has_records,
+                    .has_rescued = stale_rescued > 0,
+                    .cost_max = is_urgent ? urgent_rewrite_cost_max : rewrite_cost_max};
+  const auto end = STARLING_TRY(impl_->reclaim(round));
+  // Garbage alone does not count: further deletes may empty its blob files, so they must go on.
+  impl_->has_left_some = end == RoundEnd::steps_left;
+  if (has_values) impl_->has_spared_values = !is_urgent || end == RoundEnd::steps_left;
   if (impl_->has_left_some) {
     impl_->stale_values += stale_values;
     impl_->stale_records += stale_records;
@@ -656,16 +677,10 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
 }
 
 core::Result<bool> RocksStore::compact_removed() {
-  STARLING_TRY(impl_->flush_all());
-  if (impl_->want->is_there) return false;
-  Reclaimer reclaimer{
-      *impl_->db, {impl_->file_bytes, [this] { return impl_->free_bytes(); }, impl_->is_ending}};
-  auto status = reclaimer.merge(impl_->families[values]);
-  if (status.ok()) status = reclaimer.rewrite(impl_->families[values], UINT64_MAX);
-  if (status.ok()) status = reclaimer.merge(impl_->families[records]);
-  if (!status.ok() && !impl_->is_ending && !impl_->want->note(status))
-    return failure(status, impl_->path);
-  return status.ok() && !reclaimer.has_left_some();
+  const Round round{
+      .has_values = true, .has_records = true, .has_rescued = false, .cost_max = UINT64_MAX};
+  const auto end = STARLING_TRY(impl_->reclaim(round));
+  return end == RoundEnd::done;
 }
 
 core::Result<ports::WriteOutcome> RocksStore::write(const ports::Batch& batch) {
