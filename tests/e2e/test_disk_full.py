@@ -257,6 +257,16 @@ def regrow_ballast(cluster, disk):
         wait_until(lambda: ballast.stat().st_size > size - (1 << 20), 10, "the ballast has regrown")
 
 
+def start_without_inodes(cluster, disk):
+    b = cluster["b"]
+    b.stop()
+    usage = os.statvfs(disk.folder)
+    subprocess.run(["mount", "-o", f"remount,nr_inodes={usage.f_files - usage.f_ffree}", disk.folder], check=True)
+    b.start()
+    wait_until(lambda: not b.is_running(), 30, "the exit")
+    contains(b.log(), "no free inodes")
+
+
 def rejoin_without_space(cluster, disk):
     """A join saves a key and a secret in files of their own."""
     a, b = cluster.nodes
@@ -318,6 +328,7 @@ def main():
         ("a node reports its full disk, serves reads, restarts, recovers, and loses no write", play, 2),
         ("it starts although another program takes every free byte", greedy_neighbour, 2),
         ("the ballast takes back the space that it has lent", regrow_ballast, 2),
+        ("a node says so if its disk has no free inodes", start_without_inodes, 2),
         ("a removed node rejoins although its disk has no free byte", rejoin_without_space, 2),
         ("a worker can record the job that it has popped", popped_job, 2, {"queues.allow_pops": [""]}),
         ("a full node purges once a lost member is forgotten", purge_on_full_disk, 3, {"disk_full": "16MiB", "disk_tight": "20MiB"}),
