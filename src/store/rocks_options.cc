@@ -9,6 +9,7 @@
 #include <rocksdb/table.h>
 #include <rocksdb/table_properties.h>
 #include <rocksdb/write_buffer_manager.h>
+#include <sys/statvfs.h>
 
 #include <algorithm>
 #include <bit>
@@ -190,6 +191,15 @@ class EndCollectors final : public rocksdb::TablePropertiesCollectorFactory {
   }
 };
 
+// The kernel reports this as a full disk, too.
+bool is_out_of_inodes(const std::string& path) {
+  constexpr std::uint64_t inodes_min = 16;   // RocksDB may have deleted its unfinished files.
+  constexpr std::uint64_t blocks_min = 256;  // XFS has no inodes because it has no space.
+  struct statvfs disk{};
+  if (::statvfs(path.c_str(), &disk) != 0 || disk.f_files == 0) return false;
+  return disk.f_favail < inodes_min && disk.f_bavail >= blocks_min;
+}
+
 rocksdb::CacheEntryRoleOptions charged() {
   return {.charged = rocksdb::CacheEntryRoleOptions::Decision::kEnabled};
 }
@@ -322,6 +332,12 @@ std::unexpected<core::Error> failure(const rocksdb::Status& status, const std::s
   const bool is_lock = text.contains("While lock file") || text.contains("lock hold by current");
   if (is_lock) {
     return core::fail(core::Errc::locked, "the store at " + path + " is locked by another process");
+  }
+  if (is_no_space(status) && is_out_of_inodes(path)) {
+    return core::fail(core::Errc::unavailable,
+                      fmt::format("the disk has no free inodes, so the store at {} cannot "
+                                  "continue; check df -i, and remove files. {}",
+                                  path, text));
   }
   if (is_no_space(status)) {
     return core::fail(
