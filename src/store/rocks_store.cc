@@ -646,7 +646,9 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   // Values are large, and merging their entries costs little.
   const bool has_values = impl_->stale_values > 0 || (is_urgent && impl_->has_spared_values);
   // Even one delete can span the whole store, because its purge entry lies far from its key.
-  const bool would_help = is_urgent && impl_->stale_bytes > impl_->free_bytes() / stale_share;
+  // For root, free_bytes() includes its reserve, which does not count when writes are refused.
+  const auto free_bytes = std::min(impl_->free_bytes(), impl_->needed_bytes());
+  const bool would_help = is_urgent && impl_->stale_bytes > free_bytes / stale_share;
   const bool has_records = would_help || impl_->is_much_stale() || impl_->is_much_unmerged();
   // Even the log of an idle node grows, and only a flush gives its space back to the ballast.
   const bool has_long_log =
