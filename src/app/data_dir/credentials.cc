@@ -211,7 +211,7 @@ core::Result<std::optional<core::Bytes>> read_private(const fs::path& path) {
 
 // A full node must be able to rejoin, and the store leaves no byte free until its ballast is whole.
 core::Result<void> write_private(const fs::path& path, core::BytesView bytes) {
-  constexpr int loans_max = 4;  // Others may take the space first.
+  constexpr int loans_max = 16;  // Others may take the space first, and so may the ballast.
   constexpr std::size_t overhead_bytes = 16 * 1024;
   const store::Ballast ballast{path.parent_path().string()};
   int failure = write_by_draft(path, bytes);
