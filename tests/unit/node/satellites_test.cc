@@ -507,6 +507,15 @@ TEST_CASE_FIXTURE(Fleet, "a frozen member declines, because it receives no write
   CHECK(shop.dropped_satellite_links.size() == 1);
 }
 
+TEST_CASE_FIXTURE(Fleet, "a member that leaves declines the polls that are waiting") {
+  catch_up_with(a);
+  wait(2s);
+  a.deliver(LocalLeave{a.make_reply_to(900), 10s});
+  exchange();
+  CHECK(status().state == State::offline);
+  CHECK(status().problem == LinkProblem::not_ready);
+}
+
 TEST_CASE_FIXTURE(Fleet, "a request outside the scope ends the link without a reply") {
   a.set("secret", "v");
   const auto secret = core::encode_key("secret");
