@@ -224,6 +224,15 @@ void Upstream::scan_polls() {
   }
 }
 
+void Upstream::release_polls() {
+  if (!std::exchange(next_scan_at_, std::nullopt)) return;
+  for (auto& [id, link] : links_) {
+    if (link.stage != Stage::waiting) continue;
+    link.stage = Stage::queued;
+    queued_polls_.push_back(id);
+  }
+}
+
 bool Upstream::has_news_for(const Link& link, const Poll& poll) const {
   const auto has_changes = [&](const auto* topic) { return topic->has_news_after(poll.after); };
   const auto has_risen = [&](const auto& bound) { return bound_of(bound.origin) > bound.hlc; };

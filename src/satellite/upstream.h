@@ -47,6 +47,9 @@ class Upstream {
   void on_link_down(LinkId id);
   void on_request(LinkId id, Request request);
 
+  // Ends the wait of all polls. Call it when this member is about to decline them for good.
+  void release_polls();
+
   // Call it before Replica::end_turn, which hands out the listings.
   void end_turn();
   std::optional<core::Instant> next_deadline() const;

@@ -130,6 +130,11 @@ void SatelliteLinks::drop(satellite::LinkId link, std::string reason) {
 }
 
 void SatelliteLinks::end_turn() {
+  // No more writes will arrive to end a poll, and its satellite would believe that it is in sync.
+  const auto departure = shared_.replica.writer.departure();
+  const bool is_leaving = departure == Refusal::leaving || departure == Refusal::left;
+  if (upstream_ && is_leaving) upstream_->release_polls();
+
   mirror_ ? mirror_->end_turn() : upstream_->end_turn();
   // Most calls find their records in memory, so the next step can follow in the same turn. But a
   // listing has thousands of steps, for which the other satellites and the clients must not wait.
