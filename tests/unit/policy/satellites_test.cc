@@ -574,3 +574,27 @@ TEST_CASE("a change of forget-after also applies to a host that is away") {
 }
 
 }
+
+TEST_CASE("with forget-after, a receipt expires only after its host") {
+  Office office;
+  office.forget_after(1h);
+  const auto receipt_expiry_ms = [&] { return office.records.at("upload/s1").first.expiry_ms; };
+  office.connect();
+  // A member that was cut off may have left such an expiry.
+  office.write(SatelliteDocument{"upload/s1", "receipt", office.now_ms + 60'000});
+  office.pass(10s);
+  CHECK(receipt_expiry_ms() == 0);
+
+  office.disconnect();
+  office.pass(80min);
+  REQUIRE(office.host('a').expiry_ms != 0);
+  CHECK(receipt_expiry_ms() > office.host('a').expiry_ms);
+
+  office.connect();
+  office.pass(10s);
+  CHECK(receipt_expiry_ms() == 0);
+
+  office.remove("s1");
+  office.pass(10s);
+  CHECK(receipt_expiry_ms() > office.host('a').expiry_ms);
+}
