@@ -153,7 +153,13 @@ void SatelliteOffice::write(std::vector<policy::SatelliteDocument> documents, bo
     call.keys.push_back(one.key);
   }
   call.body = [documents = std::move(documents)](node::RecordAccess& records) {
-    for (const auto& [key, value, expiry_ms] : documents) records.put(key, value, expiry_ms);
+    for (const auto& [key, value, expiry_ms, is_amendment] : documents) {
+      if (is_amendment) {
+        records.amend(key, expiry_ms);
+      } else {
+        records.put(key, value, expiry_ms);
+      }
+    }
     return core::Bytes{};
   };
   call.reply_to.answer = [done](const node::LocalReply& reply) {

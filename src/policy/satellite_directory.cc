@@ -209,6 +209,12 @@ core::Hlc SatelliteDirectory::written(std::string_view key) const {
   return found == records_.end() ? core::Hlc{} : found->second.written;
 }
 
+std::optional<std::uint64_t> SatelliteDirectory::expiry_ms_of(std::string_view key) const {
+  const auto found = records_.find(key);
+  if (found == records_.end()) return std::nullopt;
+  return found->second.expiry_ms;
+}
+
 std::optional<SatelliteDirectory::LastUpload> SatelliteDirectory::last_upload_of(
     const HostDocument& host) const {
   const auto backlog = backlogs_.find(host.name);
@@ -236,7 +242,6 @@ std::expected<satellite::Grant, Refusal> SatelliteDirectory::grant_of(
   return satellite::Grant{.name = host.name,
                           .scope = scope->second.scope_of(host.name, version),
                           .addresses = scope->second.addresses,
-                          .receipt_ttl_ms = scope->second.receipt_ttl_ms(),
                           .is_name_reused = host.generation > 0};
 }
 

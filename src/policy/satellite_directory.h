@@ -66,6 +66,8 @@ class SatelliteDirectory {
   LinkReport report_about(const HostDocument& host) const;
   // The time of a document; zero: there is none.
   core::Hlc written(std::string_view key) const;
+  // Zero: the document never expires. None: it does not exist.
+  std::optional<std::uint64_t> expiry_ms_of(std::string_view key) const;
   // The last upload under the host's name, since the host was admitted.
   struct LastUpload {
     core::Hlc time;

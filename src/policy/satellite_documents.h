@@ -35,6 +35,7 @@ struct SatelliteDocument {
   std::string key;  // Without "satellites/".
   core::Bytes value{};
   std::uint64_t expiry_ms = 0;
+  bool is_amendment = false;  // Only the expiry is written. The stored value and its stamp stay.
 };
 
 struct ScopeDocument {
@@ -55,9 +56,11 @@ struct ScopeDocument {
   // The name of the satellite that would own this user key in this scope; empty: there is none.
   std::string_view writer_of(core::BytesView key) const;
   satellite::Scope scope_of(std::string_view satellite, core::Hlc version) const;
-  // See satellite::Sender. A receipt outlasts the entries that its host keeps.
-  std::uint64_t receipt_ttl_ms() const {
-    return forget_after_ms == 0 ? 0 : 2 * (keep_ms + forget_after_ms);
+  // For a host with this expiry; zero: never. A forgotten host may enrol again, so its receipt
+  // outlasts the entries that it keeps.
+  std::uint64_t receipt_expiry_ms(std::uint64_t host_expiry_ms) const {
+    if (forget_after_ms == 0 || host_expiry_ms == 0) return 0;
+    return host_expiry_ms + 2 * (keep_ms + forget_after_ms);
   }
 
   friend bool operator==(const ScopeDocument&, const ScopeDocument&) = default;

@@ -1,6 +1,7 @@
 #include "policy/satellite_presence.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace starling::policy {
 namespace {
@@ -150,6 +151,27 @@ bool SatellitePresence::needs_renewal(const HostDocument& host, core::Now now) c
   return written_ms / interval_ms < static_cast<std::uint64_t>(now.wall.ms) / interval_ms;
 }
 
+// A new value could replace the receipt of a later upload, and its stamp would vouch for entries.
+std::optional<SatelliteDocument> SatellitePresence::receipt_of(const HostDocument& host) const {
+  const auto key = "upload/" + host.name;
+  if (!directory_.expiry_ms_of(key)) return std::nullopt;
+  const auto scope = directory_.scopes().find(directory_.scope_of(host));
+  if (scope == directory_.scopes().end()) return std::nullopt;
+  return SatelliteDocument{.key = key,
+                           .expiry_ms = scope->second.receipt_expiry_ms(host.expiry_ms),
+                           .is_amendment = true};
+}
+
+// The two differ after a removal, and after concurrent writes on two members.
+std::optional<SatelliteDocument> SatellitePresence::corrected_receipt_of(
+    const HostDocument& host) const {
+  const auto receipt = receipt_of(host);
+  if (!receipt || directory_.expiry_ms_of(receipt->key) == receipt->expiry_ms) return std::nullopt;
+  const auto upstream = directory_.report_about(host).member;
+  if (upstream != self_ && members_.contains(upstream)) return std::nullopt;
+  return receipt;
+}
+
 std::vector<SatelliteDocument> SatellitePresence::take_due_documents(core::Now now) {
   if (const auto& hosts = directory_.hosts(); last_links_.size() > hosts.size())
     std::erase_if(last_links_, [&](const auto& one) { return !hosts.contains(one.first); });
@@ -157,22 +179,31 @@ std::vector<SatelliteDocument> SatellitePresence::take_due_documents(core::Now n
       directory_.scopes(), [](const auto& one) { return one.second.forget_after_ms != 0; });
   const bool may_report = batches_.when(seconds_per_batch, now.instant) <= now.instant;
   std::vector<SatelliteDocument> due;
+  const auto add = [&due](std::optional<SatelliteDocument> document) {
+    if (document) due.push_back(*std::move(document));
+  };
   for (const auto* const host : directory_.owners()) {
     if (due.size() >= batch_documents_max) break;
     const auto news = news_about(*host, now.instant);
     // This is the usual case, and the loop visits all satellites once a second.
     if (!news && !may_forget && host->expiry_ms == 0) continue;
-    if (directory_.is_removed(*host)) continue;
+    if (directory_.is_removed(*host)) {
+      add(corrected_receipt_of(*host));
+      continue;
+    }
     // The first two ignore the allowance, because a delay could lose the host.
     if (const auto expiry_ms = wanted_expiry_ms(*host, now); expiry_ms != host->expiry_ms) {
       auto renewed = *host;
       renewed.expiry_ms = expiry_ms;
       due.push_back(to_document(renewed));
       due.push_back(to_document(news.value_or(directory_.report_about(*host)), renewed));
+      add(receipt_of(renewed));
     } else if (needs_renewal(*host, now)) {
       due.push_back(to_document(*host));
-    } else if (news && may_report) {
-      due.push_back(to_document(*news, *host));
+      add(receipt_of(*host));
+    } else {
+      if (news && may_report) due.push_back(to_document(*news, *host));
+      add(corrected_receipt_of(*host));
     }
   }
   if (!due.empty()) batches_.take(seconds_per_batch, now.instant);

@@ -64,6 +64,10 @@ class SatellitePresence {
   std::uint64_t wanted_expiry_ms(const HostDocument& host, core::Now now) const;
   bool is_overdue(const HostDocument& host, core::Now now) const;
   bool needs_renewal(const HostDocument& host, core::Now now) const;
+  // Gives the host's receipt the expiry that follows from the host's. None: there is no receipt.
+  std::optional<SatelliteDocument> receipt_of(const HostDocument& host) const;
+  // The same, but only if the stored expiry is wrong, and this member is the one to correct it.
+  std::optional<SatelliteDocument> corrected_receipt_of(const HostDocument& host) const;
   std::uint64_t period_ms_of(const HostDocument& host) const;  // Zero: it is never forgotten.
 
   const SatelliteDirectory& directory_;

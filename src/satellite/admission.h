@@ -55,11 +55,10 @@ struct Grant {
   // As core::ConflictRules::by_prefix.
   std::map<core::Bytes, core::ConflictRule, std::less<>> conflict_rules{};
   std::vector<std::string> addresses{};  // Of the scope's upstreams, "host:port".
-  // See Sender. These two are not sent.
-  std::uint64_t receipt_ttl_ms = 0;
+  // See Sender. It is not sent.
   bool is_name_reused = false;
 
-  Sender sender() const { return {name, receipt_ttl_ms, is_name_reused}; }
+  Sender sender() const { return {name, is_name_reused}; }
 
   friend bool operator==(const Grant&, const Grant&) = default;
 };

@@ -59,8 +59,6 @@ struct Scope {
 // Who a satellite is. Its upstream vouches for this.
 struct Sender {
   std::string name{};
-  // The members forget its receipt this long after its last upload. Zero: never.
-  std::uint64_t receipt_ttl_ms = 0;
   bool is_name_reused = false;
 
   friend bool operator==(const Sender&, const Sender&) = default;

@@ -115,9 +115,8 @@ void write_receipt(RecordAccess& records, const satellite::Sender& sender, const
   const auto highest = core::Hlc::from_ms(records.now_ms() + satellite::limits::number_lead_ms_max);
   receipt.number = std::max(stored_number(records, sender), std::min(upload.number, highest.value));
   receipt.left = upload.left;
-  const auto ttl_ms = sender.receipt_ttl_ms;
-  records.put(satellite::Receipt::key_of(sender.name), receipt.encode(),
-              ttl_ms == 0 ? 0 : records.now_ms() + ttl_ms);
+  // It gets an expiry only together with its host: see policy::SatellitePresence.
+  records.put(satellite::Receipt::key_of(sender.name), receipt.encode(), 0);
 }
 
 }
