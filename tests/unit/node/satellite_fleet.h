@@ -130,6 +130,7 @@ struct Fleet : testing::FakePair {
   // Runs before the upstream gets a request, and after the satellite has got its reply.
   std::function<void(const satellite::Request&)> before_request = [](const auto&) {};
   std::function<void()> after_reply = [] {};
+  std::function<bool(const satellite::Request&)> is_lost = [](const auto&) { return false; };
   std::function<void(satellite::Reply&)> change_reply = [](auto&) {};
 
   Fleet() {
@@ -179,6 +180,7 @@ struct Fleet : testing::FakePair {
         auto message = std::move(shop.satellite_messages.front().message);
         shop.satellite_messages.pop_front();
         requests.push_back(std::get<satellite::Request>(message));
+        if (is_lost(requests.back())) continue;
         before_request(satellite::Request{requests.back()});
         if (upstream != nullptr)
           upstream->deliver(SatelliteMessageReceived{id, std::move(message)});

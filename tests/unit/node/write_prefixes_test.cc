@@ -330,6 +330,31 @@ TEST_CASE_FIXTURE(Owner, "after a restart, a satellite sends only the rows that 
   for (const auto* const name : {"s:7", "s:2400", "s:h"}) CHECK(is_equal(name));
 }
 
+TEST_CASE_FIXTURE(Owner, "a comparison does not wait for an upload after each page") {
+  for (int key = 1000; key < 6000; ++key) shop.set("s:" + std::to_string(key), "v");
+  settle();
+  disconnect();
+  const auto one_per_page = {"s:1500", "s:2500", "s:3500", "s:4500", "s:5500"};
+  for (const auto* const name : one_per_page) shop.set(name, "new");
+  restart_shop(shop.store);
+  shop.deliver(LocalWait{shop.make_reply_to(50'000), {}, 1});
+
+  requests.clear();
+  is_lost = [this](const satellite::Request& request) {
+    return std::holds_alternative<Upload>(request) && sent<Upload>() > 1;
+  };
+  connect(a);
+  for (int step = 0; step < 400 && sent<CheckRows>() < 5; ++step) wait(250ms);
+  wait(5s);
+  CHECK(sent<CheckRows>() == 5);
+  CHECK_FALSE(shop.reply_to(50'000));  // It covers the rows that were found.
+
+  is_lost = [](const auto&) { return false; };
+  settle_with(a);
+  CHECK(shop.reply_to(50'000));
+  for (const auto* const name : one_per_page) CHECK(is_equal(name));
+}
+
 TEST_CASE_FIXTURE(Owner, "a satellite undoes what others write under its prefix") {
   const bool has_rule = with_and_without(Guard::overwrites_compared);
   shop.set("s:1", "ours");
