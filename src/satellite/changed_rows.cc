@@ -30,8 +30,10 @@ void ChangedRows::Round::add_all(const Keys::value_type& key, core::Hlc made) {
   for (const auto& sub_key : key.second.sub_keys) add({key.first, sub_key}, made);
 }
 
-bool ChangedRows::is_full() const {
-  return round_.bytes + next_.bytes + refused_.bytes > limits::changed_rows_bytes_max;
+bool ChangedRows::is_full() const { return bytes() > limits::changed_rows_bytes_max; }
+
+bool ChangedRows::is_nearly_full() const {
+  return bytes() > limits::changed_rows_bytes_max / 4 * 3;
 }
 
 const ChangedRows::Keys& ChangedRows::round() {

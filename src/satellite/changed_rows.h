@@ -36,6 +36,8 @@ class ChangedRows {
   }
   // The caller should note further changes in another way.
   bool is_full() const;
+  // The differences of one more page might fill it.
+  bool is_nearly_full() const;
 
   bool has_some_to_send() const { return !round_.keys.empty() || !next_.keys.empty(); }
   // Begins the next round if the last one has ended.
@@ -66,6 +68,8 @@ class ChangedRows {
     Key& add(RowName row, core::Hlc made);
     void add_all(const Keys::value_type& key, core::Hlc made);
   };
+
+  std::size_t bytes() const { return round_.bytes + next_.bytes + refused_.bytes; }
 
   Round round_;
   Round next_;

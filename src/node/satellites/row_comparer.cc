@@ -59,12 +59,18 @@ std::optional<core::Hlc> RowComparer::oldest() const {
 
 // ---- pages --------------------------------------------------------------------------------------
 
-// Otherwise a large difference would have to fit into memory.
 bool RowComparer::awaits_upload() const {
   if (is_downloading() || !running_) return false;
   if (changed_.is_full() && changed_.first_refused() != nullptr) return true;
   const auto unsent = changed_.oldest_to_send();
-  return unsent && unsent <= running_->found_at;
+  if (!unsent) return false;
+  // Further pages would find the rows of an earlier backlog, which would then be sent twice.
+  if (unsent < running_->first_found_at) return true;
+  if (unsent > running_->last_found_at) return false;
+  // WAIT relies on `since` until all rows that were found are delivered.
+  if (running_->rest.is_empty()) return true;
+  // Otherwise a large difference would have to fit into memory.
+  return changed_.is_nearly_full();
 }
 
 void RowComparer::advance(satellite::LinkId link,
@@ -157,13 +163,14 @@ bool RowComparer::on_checked(satellite::Checked checked) {
 
 bool RowComparer::on_compared(const satellite::Checked& checked) {
   const auto page = std::exchange(page_, nullptr);
-  running_->found_at.reset();
   for (const auto& name : satellite::differences(page->ours, page->buckets, checked)) {
     const auto row = satellite::split_row_name(name);
     if (!page->range.contains(name) || !satellite::is_uploadable(row.key)) return false;
     if (row.sub_key.value_or("").size() > core::limits::sub_key_bytes_max) return false;
-    running_->found_at = clock_.hlc();
-    changed_.add(row, *running_->found_at);
+    const auto now = clock_.hlc();
+    core::keep_earlier(running_->first_found_at, std::optional{now});
+    running_->last_found_at = std::max(running_->last_found_at.value_or(now), now);
+    changed_.add(row, now);
   }
   running_->rest.begin = checked.end;
   return true;

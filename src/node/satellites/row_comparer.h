@@ -3,8 +3,10 @@
 // the upstream's. Both go page by page, and continue on the next link.
 //
 //   download   ask ──▶ store the page ──▶ next page
-//   compare    list our page ──▶ ask ──▶ note what differs ──▶ wait until that is sent ──▶ next
-//   page
+//   compare    list our page ──▶ ask ──▶ note what differs ──▶ next page
+//
+// After its first difference, a comparison waits for the upload of earlier changes. It waits for
+// that of its own findings only at its end, or if the changed rows are short of memory.
 
 #include <cstdint>
 #include <functional>
@@ -68,7 +70,9 @@ class RowComparer {
   struct Running {
     core::Range rest;
     std::optional<core::Hlc> since{};
-    std::optional<core::Hlc> found_at{};  // When the last page had differences.
+    // When pages had differences. Their rows count as changed at that time.
+    std::optional<core::Hlc> first_found_at{};
+    std::optional<core::Hlc> last_found_at{};
   };
   // The step for one page. Dropping it ends that step.
   struct Page {
