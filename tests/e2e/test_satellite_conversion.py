@@ -240,4 +240,10 @@ with Cluster(count=2) as cluster:
         shop.start(peers__join=office.satellite_invitation("tills"))
         wait_until(lambda: f"{shop.name} keeps its name and the scope shops" in office.log(), 60, "the warning")
         wait_until(lambda: "[peers] join changes neither" in shop.log(), 60, "the enrolment")
+
+    with checks.case("doctor reports such a satellite until it is moved"):
+        advice = f"starling satellites move {shop.name} tills"
+        wait_until(lambda: advice in " ".join(office.cli("doctor").stdout.split()), 30, "the finding")
+        office.cli("satellites", "move", shop.name, "tills", "--yes", check=True)
+        wait_until(lambda: "for another name or scope" not in " ".join(office.cli("doctor").stdout.split()), 30, "its end")
 checks.end()
