@@ -199,6 +199,20 @@ std::string SatelliteDirectory::scope_of(const HostDocument& host) const {
   return last == moves.end() ? host.scope : last->first;
 }
 
+const InvitationDocument* SatelliteDirectory::ignored_invitation_of(
+    const HostDocument& host) const {
+  if (host.invitations.size() < 2 || is_removed(host)) return nullptr;
+  const auto found = invitations_.find(core::to_hex(host.invitation));
+  if (found == invitations_.end() || found->second.is_revoked) return nullptr;
+  const auto& invitation = found->second;
+  const bool fits_name = invitation.name.empty() || invitation.name == host.name;
+  if (fits_name && invitation.scope == scope_of(host)) return nullptr;
+  const auto made = written("invitation/" + found->first);
+  const bool was_moved =
+      std::ranges::any_of(moves_of(host), [made](const auto& one) { return one.second > made; });
+  return was_moved ? nullptr : &invitation;
+}
+
 LinkReport SatelliteDirectory::report_about(const HostDocument& host) const {
   const auto found = reports_.find(host.name);
   return found == reports_.end() ? LinkReport{} : found->second;

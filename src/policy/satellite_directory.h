@@ -57,6 +57,9 @@ class SatelliteDirectory {
   bool is_removed(const HostDocument& host) const;
   // Whether a second host has been admitted under this name concurrently. That host is refused.
   bool is_contested(const HostDocument& owner) const;
+  // The host's last invitation, if that is for another name or scope, and no operator has revoked
+  // it or moved the host since it was made. Otherwise null.
+  const InvitationDocument* ignored_invitation_of(const HostDocument& host) const;
   bool has_write_prefixes() const { return has_write_prefixes_; }
   // The admitted satellite that owns this user key, or without one, any key of the database.
   std::optional<std::string> writer_of(core::Space database,

@@ -28,6 +28,23 @@ void visit_satellites(const SatelliteView& view, const auto& visit) {
   }
 }
 
+// Findings are public, so this does not name the invitation.
+api::Finding ignored_invitation_finding(const policy::HostDocument& host,
+                                        const policy::InvitationDocument& invitation) {
+  const bool fits_name = invitation.name.empty() || invitation.name == host.name;
+  const auto remedy =
+      fits_name ? fmt::format("starling satellites move {} {}", host.name, invitation.scope)
+                : fmt::format(
+                      "starling satellites remove {}, then starling join there with a new "
+                      "invitation",
+                      host.name);
+  return {"satellites", api::Level::warning,
+          fmt::format("the satellite {} has an invitation for another name or scope, which has no "
+                      "effect while it is admitted",
+                      host.name),
+          remedy + "; or, to keep it as it is, revoke that invitation"};
+}
+
 }
 
 SatelliteMetrics count_satellites(const SatelliteView& view, const core::BySpace& max_ttl_seconds) {
@@ -42,6 +59,9 @@ SatelliteMetrics count_satellites(const SatelliteView& view, const core::BySpace
       const core::Duration age = std::chrono::milliseconds{age_ms};
       metrics.last_upload_ago = std::min(metrics.last_upload_ago.value_or(age), age);
     }
+    const auto* const ignored = view.directory.ignored_invitation_of(host);
+    if (ignored != nullptr && !metrics.problem)
+      metrics.problem = ignored_invitation_finding(host, *ignored);
     if (!view.directory.is_contested(host) || ++metrics.contested > 1) return;
     metrics.problem = {"satellites", api::Level::warning,
                        "two hosts have claimed the satellite name " + host.name +

@@ -22,8 +22,8 @@ struct SatelliteMetrics {
   std::uint64_t removed = 0;
   std::uint64_t contested = 0;                      // Names that two hosts have claimed.
   std::optional<core::Duration> last_upload_ago{};  // Of any of them.
-  // A clash between what two members have done concurrently. Being away is not a problem, because
-  // no member waits for a satellite.
+  // The most serious thing that needs an operator. Being away is not a problem, because no member
+  // waits for a satellite.
   std::optional<api::Finding> problem{};
   // At this member.
   std::uint64_t links = 0;
