@@ -598,3 +598,22 @@ TEST_CASE("with forget-after, a receipt expires only after its host") {
   office.pass(10s);
   CHECK(receipt_expiry_ms() > office.host('a').expiry_ms);
 }
+
+TEST_CASE("with forget-after, a member that no host of a scope can reach forgets none") {
+  Office office;
+  office.write(office.directory.set_scope(scope_with({"price:"}, "kiosks")));
+  auto kiosks = office.directory.scopes().at("kiosks");
+  kiosks.forget_after_ms = 600'000;
+  office.write(office.directory.set_scope(kiosks));
+  const auto shared = office.invite("", "kiosks");
+  office.enrol(shared, 'b', "k1");
+  office.enrol(shared, 'c', "k2");
+  office.pass(1h);
+  REQUIRE(office.directory.hosts().contains(key('b')));
+  REQUIRE(office.directory.hosts().contains(key('c')));
+
+  office.presence.on_link_up(Office::link, key('b'), "0.5.0", office.now());
+  office.pass(10min);
+  CHECK(office.directory.hosts().contains(key('b')));
+  CHECK_FALSE(office.directory.hosts().contains(key('c')));
+}
