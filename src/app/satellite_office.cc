@@ -278,6 +278,10 @@ void SatelliteOffice::on_copy_refused(const transport::SatellitePeer& peer,
   parts_.notice({core::Severity::warning, topic_of_satellite_links, line});
 }
 
+void SatelliteOffice::on_unknown(core::BytesView key) {
+  presence_.on_unknown(core::to_hex(key), parts_.loop.now().instant);
+}
+
 void SatelliteOffice::observe_links() {
   const auto present = now();
   for (const auto& link : parts_.node.satellite_links()) presence_.on_link_status(link, present);

@@ -61,6 +61,7 @@ class SatelliteOffice final : public transport::SatelliteRegistry {
   void on_link_up(const transport::SatellitePeer& peer) override;
   void on_link_down(const transport::SatellitePeer& peer, const std::string& reason) override;
   void on_copy_refused(const transport::SatellitePeer& peer, const std::string& address) override;
+  void on_unknown(core::BytesView key) override;
 
  private:
   void load();

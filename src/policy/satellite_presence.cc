@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/ids.h"
+
 namespace starling::policy {
 namespace {
 
@@ -19,6 +21,10 @@ constexpr std::uint64_t seconds_per_batch = 120;
 constexpr pacing::BucketOptions batch_allowance{.per_second = 1, .burst = 30 * seconds_per_batch};
 // A batch is written by one call.
 constexpr std::size_t batch_documents_max = 512;
+// A host that keeps being refused calls about once an hour.
+constexpr auto unknown_kept_for = 2h;
+// Anybody can call with a new key.
+constexpr std::size_t unknown_max = 1024;
 
 // How long a host that is overdue may still return.
 std::uint64_t notice_ms(std::uint64_t period_ms) { return (period_ms + 1) / 2; }
@@ -36,6 +42,23 @@ void SatellitePresence::on_link_up(satellite::LinkId link, const std::string& ke
     on_reached(directory_.scope_of(host->second));
   last_links_[key] = {{self_, SatelliteState::behind, std::move(release)}, now.instant};
   on_link_status({.link = link}, now);
+}
+
+void SatellitePresence::on_reached(const std::string& scope) {
+  reached_scopes_.insert(scope);
+  heard_scopes_.insert(scope);
+}
+
+void SatellitePresence::on_unknown(const std::string& key, core::Instant now) {
+  std::erase_if(unknown_, [now](const auto& one) { return now >= one.second + unknown_kept_for; });
+  if (unknown_.size() < unknown_max || unknown_.contains(key)) unknown_[key] = now;
+}
+
+std::size_t SatellitePresence::forgotten_callers(core::Instant now) const {
+  if (!has_forget_after()) return 0;
+  return static_cast<std::size_t>(std::ranges::count_if(unknown_, [&](const auto& one) {
+    return now < one.second + unknown_kept_for && !directory_.hosts().contains(one.first);
+  }));
 }
 
 void SatellitePresence::on_link_status(const satellite::LinkStatus& status, core::Now now) {
@@ -123,6 +146,26 @@ std::uint64_t SatellitePresence::wanted_expiry_ms(const HostDocument& host, core
   return is_overdue(host, now) ? latest_ms : 0;
 }
 
+bool SatellitePresence::has_forget_after() const {
+  return std::ranges::any_of(directory_.scopes(),
+                             [](const auto& one) { return one.second.forget_after_ms != 0; });
+}
+
+// Otherwise a successor gets a name with a suffix.
+bool SatellitePresence::blocks_name(const HostDocument& host) const {
+  const auto scope = directory_.scopes().find(directory_.scope_of(host));
+  if (scope != directory_.scopes().end() && scope->second.uses_names()) return true;
+  const auto invitation = directory_.invitations().find(core::to_hex(host.invitation));
+  return invitation != directory_.invitations().end() && !invitation->second.name.empty();
+}
+
+void SatellitePresence::note_linked_scopes() {
+  for (const auto& link : keys_) {
+    const auto host = directory_.hosts().find(link.second);
+    if (host != directory_.hosts().end()) heard_scopes_.insert(directory_.scope_of(host->second));
+  }
+}
+
 bool SatellitePresence::is_overdue(const HostDocument& host, core::Now now) const {
   if (now.instant < started_ + return_after_start) return false;
   const auto report = directory_.report_about(host);
@@ -131,6 +174,9 @@ bool SatellitePresence::is_overdue(const HostDocument& host, core::Now now) cons
   // Its upstream is down, and it may have no way to reach this member.
   const bool had_other_upstream = report.member != self_ && report.member != core::NodeId{};
   if (had_other_upstream && !reached_scopes_.contains(directory_.scope_of(host))) return false;
+  // This member's own network may be down. But hosts that are all switched off look the same, and
+  // must find their names free when they boot.
+  if (!heard_scopes_.contains(directory_.scope_of(host)) && !blocks_name(host)) return false;
   const auto period_ms = period_ms_of(host);
   std::uint64_t since_ms =
       std::max(directory_.written("host/" + host.key), directory_.written("link/" + host.name))
@@ -175,8 +221,8 @@ std::optional<SatelliteDocument> SatellitePresence::corrected_receipt_of(
 std::vector<SatelliteDocument> SatellitePresence::take_due_documents(core::Now now) {
   if (const auto& hosts = directory_.hosts(); last_links_.size() > hosts.size())
     std::erase_if(last_links_, [&](const auto& one) { return !hosts.contains(one.first); });
-  const bool may_forget = std::ranges::any_of(
-      directory_.scopes(), [](const auto& one) { return one.second.forget_after_ms != 0; });
+  const bool may_forget = has_forget_after();
+  if (may_forget) note_linked_scopes();
   const bool may_report = batches_.when(seconds_per_batch, now.instant) <= now.instant;
   std::vector<SatelliteDocument> due;
   const auto add = [&due](std::optional<SatelliteDocument> document) {
@@ -206,6 +252,7 @@ std::vector<SatelliteDocument> SatellitePresence::take_due_documents(core::Now n
       add(corrected_receipt_of(*host));
     }
   }
+  heard_scopes_.clear();
   if (!due.empty()) batches_.take(seconds_per_batch, now.instant);
   return due;
 }

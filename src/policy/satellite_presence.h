@@ -43,7 +43,11 @@ class SatellitePresence {
   void on_link_status(const satellite::LinkStatus& status, core::Now now);
   void on_link_down(satellite::LinkId link, core::Now now);
   // A host of this scope has reached this member, even if it was refused.
-  void on_reached(const std::string& scope) { reached_scopes_.insert(scope); }
+  void on_reached(const std::string& scope);
+  // A host has called as a satellite, but the directory does not have its key.
+  void on_unknown(const std::string& key, core::Instant now);
+  // How many of those have called lately, and are still unknown. Zero unless a scope forgets hosts.
+  std::size_t forgotten_callers(core::Instant now) const;
   std::size_t links() const { return keys_.size(); }
   // The names of the members that are alive, this one included. Other reports are out of date.
   void set_live_members(std::map<core::NodeId, std::string> names) { members_ = std::move(names); }
@@ -63,6 +67,10 @@ class SatellitePresence {
   std::optional<LinkReport> news_about(const HostDocument& host, core::Instant now) const;
   std::uint64_t wanted_expiry_ms(const HostDocument& host, core::Now now) const;
   bool is_overdue(const HostDocument& host, core::Now now) const;
+  // Whether a new host may be waiting for this one's name.
+  bool blocks_name(const HostDocument& host) const;
+  bool has_forget_after() const;  // In any scope.
+  void note_linked_scopes();
   bool needs_renewal(const HostDocument& host, core::Now now) const;
   // Gives the host's receipt the expiry that follows from the host's. None: there is no receipt.
   std::optional<SatelliteDocument> receipt_of(const HostDocument& host) const;
@@ -77,6 +85,8 @@ class SatellitePresence {
   std::map<std::string, OwnLink> last_links_;      // By key. Includes those that have ended.
   std::map<satellite::LinkId, std::string> keys_;  // Of the links that are up.
   std::set<std::string> reached_scopes_;           // Since the start.
+  std::set<std::string> heard_scopes_;             // Since the last take_due_documents().
+  std::map<std::string, core::Instant> unknown_;   // The last call of each key.
   pacing::TokenBucket batches_;
 };
 

@@ -226,7 +226,10 @@ struct SatelliteAcceptor::Impl {
 
   void admit(Link& link, const wire::SatelliteHello& hello) {
     auto known = registry->find(link.peer.key);
-    if (!known) return refuse(link, {}, Refusal::unknown);
+    if (!known) {
+      registry->on_unknown(link.peer.key);
+      return refuse(link, {}, Refusal::unknown);
+    }
     if (!known->grant) return refuse(link, known->secret, known->grant.error());
     if (!is_compatible(hello)) return refuse(link, known->secret, Refusal::other_version);
     if (const auto linked = up_by_key.find(link.peer.key); linked != up_by_key.end()) {

@@ -69,6 +69,15 @@ SatelliteMetrics count_satellites(const SatelliteView& view, const core::BySpace
                        "starling satellites remove " + host.name +
                            ", then invite each host again with its own --name"};
   });
+  // Anybody can call, which must not hide a contested name.
+  const auto callers = view.presence.forgotten_callers(view.now.instant);
+  if (callers > 0 && metrics.contested == 0) {
+    metrics.problem = {"satellites", api::Level::warning,
+                       fmt::format("satellites that may have been forgotten have called in the "
+                                   "last two hours, and get no updates: {}",
+                                   callers),
+                       "run starling join on each of them; starling doctor fails there"};
+  }
   for (const auto& [name, scope] : view.directory.scopes()) {
     if (max_ttl_seconds[scope.database] == 0) continue;
     metrics.problem = {"satellites", api::Level::failure,

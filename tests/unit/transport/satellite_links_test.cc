@@ -87,6 +87,7 @@ struct Office final : SatelliteRegistry {
     --linked;
     last_reason = reason;
   }
+  void on_unknown(core::BytesView) override {}
   void on_copy_refused(const SatellitePeer&, const std::string&) override { ++copies; }
 
   KnownSatellite& admit(const Host& shop) {
