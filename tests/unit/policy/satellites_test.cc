@@ -573,8 +573,6 @@ TEST_CASE("a change of forget-after also applies to a host that is away") {
   CHECK(office.host('a').expiry_ms == 0);
 }
 
-}
-
 TEST_CASE("with forget-after, a receipt expires only after its host") {
   Office office;
   office.forget_after(1h);
@@ -589,6 +587,7 @@ TEST_CASE("with forget-after, a receipt expires only after its host") {
   office.pass(80min);
   REQUIRE(office.host('a').expiry_ms != 0);
   CHECK(receipt_expiry_ms() > office.host('a').expiry_ms);
+  CHECK(office.records.at("upload/s1").first.is_amendment);  // A write could undo an upload.
 
   office.connect();
   office.pass(10s);
@@ -616,4 +615,6 @@ TEST_CASE("with forget-after, a member that no host of a scope can reach forgets
   office.pass(10min);
   CHECK(office.directory.hosts().contains(key('b')));
   CHECK_FALSE(office.directory.hosts().contains(key('c')));
+}
+
 }
