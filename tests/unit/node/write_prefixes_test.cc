@@ -355,6 +355,20 @@ TEST_CASE_FIXTURE(Owner, "a comparison does not wait for an upload after each pa
   for (const auto* const name : one_per_page) CHECK(is_equal(name));
 }
 
+TEST_CASE_FIXTURE(Owner, "a comparison that WAIT does not need puts one page before new writes") {
+  for (int key = 1000; key < 4000; ++key) shop.set("s:" + std::to_string(key), "v");
+  settle();
+  lose_log();
+  for (const auto* const name : {"s:1500", "s:2500", "s:3500"}) a.set(name, "old");
+
+  requests.clear();
+  is_lost = [](const auto& request) { return std::holds_alternative<Upload>(request); };
+  connect(a);
+  for (int step = 0; step < 400 && sent<Upload>() == 0; ++step) wait(250ms);
+  wait(5s);
+  CHECK(sent<CheckRows>() == 1);
+}
+
 TEST_CASE_FIXTURE(Owner, "a satellite undoes what others write under its prefix") {
   const bool has_rule = with_and_without(Guard::overwrites_compared);
   shop.set("s:1", "ours");

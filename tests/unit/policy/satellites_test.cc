@@ -617,4 +617,20 @@ TEST_CASE("with forget-after, a member that no host of a scope can reach forgets
   CHECK_FALSE(office.directory.hosts().contains(key('c')));
 }
 
+TEST_CASE("with forget-after, a member forgets its hosts after their scope has gone to another") {
+  Office office;
+  auto kiosks = scope_with({"price:"}, "kiosks");
+  kiosks.forget_after_ms = 600'000;
+  office.write(office.directory.set_scope(kiosks));
+  const auto shared = office.invite("", "kiosks");
+  office.enrol(shared, 'b', "k1");
+  office.enrol(shared, 'c', "k2");
+  office.write(to_document({there, SatelliteState::in_sync, "0.5.0"}, office.host('b')));
+  office.write(to_document({here, SatelliteState::away, "0.5.0"}, office.host('c')));
+  office.presence.set_live_members({{here, "here"}, {there, "there"}});
+  office.pass(20min);
+  CHECK(office.directory.hosts().contains(key('b')));
+  CHECK_FALSE(office.directory.hosts().contains(key('c')));
+}
+
 }

@@ -87,7 +87,7 @@ struct Office final : SatelliteRegistry {
     --linked;
     last_reason = reason;
   }
-  void on_unknown(core::BytesView) override {}
+  void on_unknown(core::BytesView) override { ++unknown; }
   void on_copy_refused(const SatellitePeer&, const std::string&) override { ++copies; }
 
   KnownSatellite& admit(const Host& shop) {
@@ -102,6 +102,7 @@ struct Office final : SatelliteRegistry {
   std::map<core::Bytes, KnownSatellite> hosts;
   std::size_t linked = 0;
   std::size_t copies = 0;
+  std::size_t unknown = 0;
   std::string last_reason;
   SatelliteAcceptor acceptor;
   SilentConnections silent{loop, 16, 60s, [this](auto stream, auto, core::BytesView first) {
@@ -222,6 +223,20 @@ TEST_CASE("a wrong invitation and a replayed proof enrol nobody") {
   const auto answer = wire::decode_satellite_answer(second.received.substr(frame_header_bytes));
   CHECK((answer.value() == wire::SatelliteAnswer{.refusal = Refusal::unknown}));
   CHECK(office.hosts.empty());
+}
+
+TEST_CASE("only a host with the digest key counts as a forgotten satellite") {
+  net::EventLoop loop;
+  Office office{loop};
+  Host host;
+  Rogue stranger{loop, host, office.address()};
+  stranger.send(wire::encode_satellite_hello({.wanted_name = "s18"}));
+  REQUIRE(run_until(loop, [&] { return !stranger.received.empty(); }));
+  CHECK(office.unknown == 0);
+
+  Shop forgotten{loop, host, enrolled({office.address()})};
+  REQUIRE(run_until(loop, [&] { return forgotten.failure.kind == Kind::unproven; }));
+  CHECK(office.unknown > 0);
 }
 
 TEST_CASE("a satellite believes neither the grant nor the refusal of an impostor") {
