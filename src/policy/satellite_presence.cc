@@ -23,7 +23,7 @@ constexpr pacing::BucketOptions batch_allowance{.per_second = 1, .burst = 30 * s
 constexpr std::size_t batch_documents_max = 512;
 // A host that keeps being refused calls about once an hour.
 constexpr auto unknown_kept_for = 2h;
-// Anybody can call with a new key.
+// A thief can call with any number of new keys.
 constexpr std::size_t unknown_max = 1024;
 
 // How long a host that is overdue may still return.

@@ -44,7 +44,7 @@ class SatellitePresence {
   void on_link_down(satellite::LinkId link, core::Now now);
   // A host of this scope has reached this member, even if it was refused.
   void on_reached(const std::string& scope);
-  // A host has called as a satellite, but the directory does not have its key.
+  // A former satellite has called, but the directory does not have its key.
   void on_unknown(const std::string& key, core::Instant now);
   // How many of those have called lately, and are still unknown. Zero unless a scope forgets hosts.
   std::size_t forgotten_callers(core::Instant now) const;

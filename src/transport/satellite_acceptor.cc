@@ -61,6 +61,7 @@ struct SatelliteAcceptor::Impl {
     std::uint64_t run = 0;
     std::vector<std::uint64_t> displaced_runs{};  // Of the same key; the oldest first.
     std::array<LaneState, satellite::lanes> lanes{};
+    bool has_token = false;  // It has the digest key, so it was a satellite once.
     bool may_hurry = false;  // Once for each request.
     pacing::TokenBucket keepalives{keepalive_allowance, {}};
   };
@@ -115,10 +116,10 @@ struct SatelliteAcceptor::Impl {
     const auto& address = stream->peer();
     // A removed thief keeps the digest key, and may use up that budget. The other one is shared
     // fairly among networks.
-    const bool may_begin =
-        links.size() < options.links_max && ((handshakes.accept_token(first, options.digest_key) &&
-                                              handshakes.begin(id.value, address, true, now)) ||
-                                             handshakes.begin(id.value, address, false, now));
+    const bool has_capacity = links.size() < options.links_max;
+    const bool has_token = has_capacity && handshakes.accept_token(first, options.digest_key);
+    const bool may_begin = (has_token && handshakes.begin(id.value, address, true, now)) ||
+                           (has_capacity && handshakes.begin(id.value, address, false, now));
     if (!may_begin) {
       ++counters.postponed;
       return;
@@ -137,6 +138,7 @@ struct SatelliteAcceptor::Impl {
     auto connection = std::make_unique<SatelliteConnection>(
         loop, *workers, tls.accept(), std::move(stream), options.times, counters.traffic);
     auto& link = links.emplace(id, Link{std::move(connection), std::move(peer)}).first->second;
+    link.has_token = has_token;
     link.connection->start(
         wire::limits::satellite_hello_bytes_max,
         {.on_ready = [&link] { link.connection->send_keepalive(); },
@@ -227,7 +229,7 @@ struct SatelliteAcceptor::Impl {
   void admit(Link& link, const wire::SatelliteHello& hello) {
     auto known = registry->find(link.peer.key);
     if (!known) {
-      registry->on_unknown(link.peer.key);
+      if (link.has_token) registry->on_unknown(link.peer.key);
       return refuse(link, {}, Refusal::unknown);
     }
     if (!known->grant) return refuse(link, known->secret, known->grant.error());

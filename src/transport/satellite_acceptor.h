@@ -80,7 +80,7 @@ class SatelliteRegistry {
   virtual void on_link_down(const SatellitePeer& peer, const std::string& reason) = 0;
   // A second process with the key of a linked satellite was refused. `peer` is the linked one.
   virtual void on_copy_refused(const SatellitePeer& peer, const std::string& address) = 0;
-  // A host without an invitation was refused, because find() does not know its key.
+  // A host with the digest key was refused, because find() does not know its own key.
   virtual void on_unknown(core::BytesView key) = 0;
 };
 

@@ -69,7 +69,7 @@ SatelliteMetrics count_satellites(const SatelliteView& view, const core::BySpace
                        "starling satellites remove " + host.name +
                            ", then invite each host again with its own --name"};
   });
-  // Anybody can call, which must not hide a contested name.
+  // A removed thief can call, too, which must not hide a contested name.
   const auto callers = view.presence.forgotten_callers(view.now.instant);
   if (callers > 0 && metrics.contested == 0) {
     metrics.problem = {"satellites", api::Level::warning,
