@@ -159,10 +159,11 @@ bool SatellitePresence::blocks_name(const HostDocument& host) const {
   return invitation != directory_.invitations().end() && !invitation->second.name.empty();
 }
 
-void SatellitePresence::note_linked_scopes() {
-  for (const auto& link : keys_) {
-    const auto host = directory_.hosts().find(link.second);
-    if (host != directory_.hosts().end()) heard_scopes_.insert(directory_.scope_of(host->second));
+// Links to other live members count, too, because a whole fleet may have gone there.
+void SatellitePresence::note_linked_scopes(core::Instant now) {
+  for (const auto* const host : directory_.owners()) {
+    if (whereabouts(*host, now).report.is_linked())
+      heard_scopes_.insert(directory_.scope_of(*host));
   }
 }
 
@@ -222,7 +223,7 @@ std::vector<SatelliteDocument> SatellitePresence::take_due_documents(core::Now n
   if (const auto& hosts = directory_.hosts(); last_links_.size() > hosts.size())
     std::erase_if(last_links_, [&](const auto& one) { return !hosts.contains(one.first); });
   const bool may_forget = has_forget_after();
-  if (may_forget) note_linked_scopes();
+  if (may_forget) note_linked_scopes(now.instant);
   const bool may_report = batches_.when(seconds_per_batch, now.instant) <= now.instant;
   std::vector<SatelliteDocument> due;
   const auto add = [&due](std::optional<SatelliteDocument> document) {

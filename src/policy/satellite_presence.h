@@ -70,7 +70,7 @@ class SatellitePresence {
   // Whether a new host may be waiting for this one's name.
   bool blocks_name(const HostDocument& host) const;
   bool has_forget_after() const;  // In any scope.
-  void note_linked_scopes();
+  void note_linked_scopes(core::Instant now);
   bool needs_renewal(const HostDocument& host, core::Now now) const;
   // Gives the host's receipt the expiry that follows from the host's. None: there is no receipt.
   std::optional<SatelliteDocument> receipt_of(const HostDocument& host) const;

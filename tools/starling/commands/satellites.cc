@@ -507,7 +507,8 @@ members mirror them, and their own clients can only read them.
 
 --forget-after is for hosts without a disk, which enrol again after each boot. A satellite is
 forgotten between TIME and twice TIME after its last link, or later if its upstream was down.
-Its name then becomes free.
+Its name then becomes free. Without {name} or --name, it is forgotten only while another
+satellite of its scope is connected.
 )"};
   auto& options = set.runs<SetScope>(set_scope);
   set.add("NAME", options.name, "The scope's name: a-z, 0-9 and -");
