@@ -67,6 +67,8 @@ bool RowComparer::awaits_upload() const {
   // Further pages would find the rows of an earlier backlog, which would then be sent twice.
   if (unsent < running_->first_found_at) return true;
   if (unsent > running_->last_found_at) return false;
+  // WAIT needs none of these rows, so new writes must not queue behind more than a page of them.
+  if (!running_->since) return true;
   // WAIT relies on `since` until all rows that were found are delivered.
   if (running_->rest.is_empty()) return true;
   // Otherwise a large difference would have to fit into memory.

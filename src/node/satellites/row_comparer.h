@@ -5,8 +5,9 @@
 //   download   ask ──▶ store the page ──▶ next page
 //   compare    list our page ──▶ ask ──▶ note what differs ──▶ next page
 //
-// After its first difference, a comparison waits for the upload of earlier changes. It waits for
-// that of its own findings only at its end, or if the changed rows are short of memory.
+// After its first difference, a comparison waits for the upload of earlier changes. It also waits
+// for that of each page's findings. But if WAIT depends on it, it does so only at its end, or if
+// the changed rows are short of memory.
 
 #include <cstdint>
 #include <functional>
