@@ -493,6 +493,9 @@ TEST_CASE("a flapping link does not make the connected days before it count as a
   CHECK_FALSE(is_offline(ledger.points[0].second));
 }
 
+// Idle members exchange a heartbeat within this time.
+constexpr std::chrono::seconds until_compared{2 * gossip::limits::idle_heartbeat_cuts};
+
 // Three linked members, of which `c` is asked.
 struct ThreeMembers : testing::FakeTrio {
   ThreeMembers() : FakeTrio{with_history} {
@@ -582,7 +585,7 @@ TEST_CASE_FIXTURE(ThreeMembers, "an undo warns about a time in which rumours may
   const auto before = last_cut(c);
   pass(2min);
   const auto unnoticed = last_cut(c);
-  pass(3s);
+  pass(until_compared);
   CHECK_FALSE(warns(unnoticed));
   SUBCASE("a link is replaced") { link(a, c); }
   SUBCASE("a link is paused") {
@@ -597,7 +600,7 @@ TEST_CASE_FIXTURE(ThreeMembers, "an undo warns about a time in which rumours may
   }
   pass(2min);
   const auto after = last_cut(c);
-  pass(3s);
+  pass(until_compared);
   CHECK(warns(unnoticed));
   CHECK_FALSE(warns(before));
   CHECK_FALSE(warns(after));
@@ -608,7 +611,7 @@ TEST_CASE_FIXTURE(ThreeMembers, "a read of the past warns about a time of lost r
   const auto before = last_cut(c);
   pass(2min);
   auto doubtful = last_cut(c);
-  pass(3s);
+  pass(until_compared);
   CHECK_FALSE(is_read_warned(c, doubtful));
   SUBCASE("a link is replaced") { link(a, c); }
   SUBCASE("the node is cut off") {
@@ -622,7 +625,7 @@ TEST_CASE_FIXTURE(ThreeMembers, "a read of the past warns about a time of lost r
   }
   pass(2min);
   const auto after = last_cut(c);
-  pass(3s);
+  pass(until_compared);
   CHECK(is_read_warned(c, doubtful));
   CHECK_FALSE(is_read_warned(c, before));
   CHECK_FALSE(is_read_warned(c, after));
@@ -655,11 +658,65 @@ TEST_CASE_FIXTURE(ThreeMembers, "all the time without a comparison with a member
   bring_back(a);
   pass(2min);
   const auto after = last_cut(c);
-  pass(3s);
+  pass(until_compared);
   CHECK(is_read_warned(c, doubtful));
   CHECK(is_warned(c, {doubtful, {doubtful.second + 1}}));
   CHECK_FALSE(is_read_warned(c, before));
   CHECK_FALSE(is_read_warned(c, after));
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "the past has a warning before a failure is noticed") {
+  pass(2min);
+  deaf.insert(&c);
+  pass(2s);
+  const auto since = last_cut(c);
+  pass(2s);
+  CHECK(is_read_warned(c, since));
+  CHECK(is_warned(c, {since, {since.second + 1}, {core::NodeId{3}}}));
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "only a distant member's rumours show that no write was missed") {
+  pass(2min);
+  partition(a, c);
+  pass(5min);
+  const auto since = last_cut(c);
+  pass(5min);
+  const history::Selection own_changes{since, {since.second + 1}, {core::NodeId{3}}};
+  CHECK(is_read_warned(c, since));
+  CHECK(is_warned(c, own_changes));
+
+  core::Hlc follows{};
+  SUBCASE("its next write follows none") {}
+  SUBCASE("it follows a write that never came") { follows = core::end_of(since); }
+  const auto now = core::hlc_of(c.now.wall);
+  const ports::KeyedRecord next{core::encode_key("other"),
+                                {{.stamp = {now, {1}}, .tombstone = true}}};
+  const gossip::Rumours forwarded{
+      .records = {next}, .route = gossip::Route::tree, .origin = {1}, .follows = follows};
+  c.deliver(FrameReceived{{2}, {now, forwarded}});
+  c.pass(1s);
+  const bool has_missed = follows != core::Hlc{};
+  CHECK(is_read_warned(c, since) == has_missed);
+  CHECK(is_warned(c, own_changes) == has_missed);
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "the warning about a distant member outlasts a restart") {
+  pass(2min);
+  partition(a, c);
+  pass(5min);
+  const auto since = last_cut(c);
+  pass(5min);
+  b.set("ends the rest", "1");
+  pass(until_compared);
+  c.set("saves the ledger", "1");
+  pass(1s);
+  auto persisted = FakeHost::entered(3, {1, 2, 3});
+  persisted.ledger = c.store.meta.at(ports::Meta::history);
+  FakeHost restarted{with_history(3), persisted};
+  restarted.now = c.now;
+  restarted.start();
+  restarted.pass(3s);
+  CHECK(is_read_warned(restarted, since));
 }
 
 TEST_CASE_FIXTURE(Members, "an undo warns about the time before the upgrade from release 0.4") {
