@@ -91,7 +91,7 @@ const Gap* Ledger::gap_at(core::Cut cut, const std::vector<core::NodeId>& writer
 }
 
 // Numbers of 8 bytes: six fields, the lengths of five lists, and their entries. The rest are the
-// interruptions, which release 0.4 did not have.
+// interruptions, which release 0.4 did not have. A last one without an end is `unproven_from`.
 core::Bytes Ledger::encode() const {
   core::Bytes bytes;
   const auto put = [&](auto... numbers) { (core::append_little_endian(bytes, numbers, 8), ...); };
@@ -104,6 +104,7 @@ core::Bytes Ledger::encode() const {
   for (const auto point : points) put(point.second);
   for (const auto& [timestamp, writer] : heard) put(timestamp.value, writer.value);
   for (const auto& one : interruptions) put(one.cuts.first.second, one.cuts.end.second);
+  if (unproven_from != never) put(unproven_from.second, never.second);
   return bytes;
 }
 
@@ -133,7 +134,14 @@ Ledger Ledger::decode(core::BytesView bytes) {
   while (outages-- > 0) ledger.outages.push_back({.cuts = read_cuts(in), .partner = in.node_id()});
   while (points-- > 0) ledger.points.push_back(in.cut());
   while (heard-- > 0) ledger.heard.push_back(in.stamp());
-  while (!in.rest().empty()) ledger.interruptions.push_back({read_cuts(in), {}});
+  while (!in.rest().empty()) {
+    const auto cuts = read_cuts(in);
+    if (cuts.end == never) {
+      ledger.unproven_from = cuts.first;
+    } else {
+      ledger.interruptions.push_back({cuts, {}});
+    }
+  }
   return ledger;
 }
 

@@ -59,6 +59,8 @@ struct Ledger {
   // Times around a restart or the end of a link. Usually no write was missed, but one may have
   // been.
   std::vector<Outage> interruptions{};
+  // From this cut on, nothing shows yet that every write of the other members has arrived.
+  core::Cut unproven_from = never;
   std::vector<core::Cut> points{};  // The restore points of which this node has heard in time.
   // For each writer, the timestamp up to which its gaps are noted. Origin zero: all other writers.
   std::vector<core::Stamp> heard{};

@@ -81,6 +81,8 @@ GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& 
   const auto limit = clock_.hlc();
   const auto newest = std::min(gossip::newest_of(message), limit);
   const auto follows = std::min(message.follows, newest);
+  if (follows > writer.chain.up_to) writer.chain.after = follows;
+  writer.chain.up_to = std::max(writer.chain.up_to, newest);
   // The first message after a crash may follow the start, not a write. A forwarded message does not
   // show whether it is the first, but a neighbour would have had the writes before `caught_up_`.
   auto may_be_start = std::min(follows, caught_up_);
@@ -112,7 +114,7 @@ void GapTracker::on_refused(core::NodeId id, const Span& span) {
   if (span.is_empty()) return;
   auto& writer = writer_of(id);
   writer.hole.add(span);
-  refused_up_to_ = std::max(refused_up_to_, span.up_to);
+  writer.chain.after = std::max(writer.chain.after, span.up_to);
   // The last refused write may lose before repair can bring it, so its own cut is in the gap, too.
   note(id,
        {span.after, std::max(writer.heard, core::end_of({core::cut_of(span.up_to).second + 1}))});
@@ -202,6 +204,11 @@ void GapTracker::set_heard(std::vector<core::Stamp> heard) {
     const auto after = former == before.end() ? core::Hlc{} : former->hlc;
     if (has_point_in(cuts_within({after, {timestamp.value + 1}}))) recorder_.save_ledger();
   }
+}
+
+GapTracker::Span GapTracker::chain_of(core::NodeId id) const {
+  const auto found = writers_.find(id);
+  return found == writers_.end() ? Span{} : found->second.chain;
 }
 
 bool GapTracker::has_point_in(const history::Cuts& cuts) const {

@@ -60,8 +60,8 @@ class GapTracker {
   // A member has restarted, and may not have sent its writes up to here. They leave no gap if other
   // members have replaced them all.
   core::Hlc unsent_up_to() const { return unsent_up_to_; }
-  // The newest write whose rumour this process has refused.
-  core::Hlc refused_up_to() const { return refused_up_to_; }
+  // The latest rumours of this member that have followed each other without a break or a refusal.
+  Span chain_of(core::NodeId writer) const;
 
  private:
   struct Writer {
@@ -69,6 +69,7 @@ class GapTracker {
     Span hole{};
     Span doubt{};               // Probably without writes. It becomes a hole if repair brings one.
     Span gap{};                 // The latest one.
+    Span chain{};               // See chain_of(). Unlike `heard`, no comparison moves it.
     core::Hlc assumed_up_to{};  // Up to here, `gap` has no write that is known to be missed.
   };
 
@@ -88,7 +89,6 @@ class GapTracker {
   core::Hlc heard_of_others_;  // At the start, for the writers that the ledger does not name.
   core::Hlc caught_up_;        // The highest frontier of another member.
   core::Hlc unsent_up_to_;
-  core::Hlc refused_up_to_;
   bool is_large_ = false;
 };
 

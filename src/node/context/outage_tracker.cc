@@ -10,6 +10,8 @@
 namespace starling::node {
 namespace {
 
+core::Cut first_cut_after(core::Hlc timestamp) { return core::cut_of({timestamp.value + 1}); }
+
 bool may_hide_write(const history::Selection& selection, const history::Outage& outage) {
   if (selection.until < outage.cuts.first || selection.since >= outage.cuts.end) return false;
   const bool selects_all_missed = selection.by.empty() && selection.since < outage.cuts.first;
@@ -37,9 +39,10 @@ void merge_closest_outages(std::vector<history::Outage>& outages,
   outages.erase(outages.begin() + static_cast<std::ptrdiff_t>(later));
 }
 
-OutageTracker::OutageTracker(replica::Storage& storage, const replica::Clock& clock,
+OutageTracker::OutageTracker(replica::Storage& storage, const replica::HeardWrites& bounds,
+                             const replica::Clock& clock, const Links& links,
                              const GapTracker& gaps)
-    : storage_{storage}, clock_{clock}, gaps_{gaps} {
+    : storage_{storage}, bounds_{bounds}, clock_{clock}, links_{links}, gaps_{gaps} {
   const auto& ledger = recorder_.ledger();
   for (const auto& heard : ledger.heard)
     contact_at_ = std::max(contact_at_, core::cut_of(heard.hlc));
@@ -86,29 +89,82 @@ void OutageTracker::on_contact(std::optional<core::Cut> contact, bool has_paused
   contact_ = Contact::online;
 }
 
-// A missed write matters until it is replaced. That happens before the next comparison with its
-// writer, or a repair would bring the write.
-void OutageTracker::review_comparisons(bool is_large) {
+void OutageTracker::review_proofs() {
   const auto now = core::cut_of(clock_.hlc());
-  if (is_large) {  // It does not compare with distant members regularly.
-    all_compared_at_ = now;
+  auto& ledger = recorder_.edit_ledger();
+  if (!first_review_at_) {
+    first_review_at_ = clock_.hlc();
+    // What the previous process knew of each member is gone.
+    if (ledger.unproven_from <= now) add_interruption({ledger.unproven_from, {now.second + 1}});
+  }
+  const auto& roster = stability_.membership_history();
+  for (auto& [id, member] : members_) {
+    if (!roster.contains(id)) settle_without_proof(member);
+  }
+  std::erase_if(members_, [&](const auto& one) { return !roster.contains(one.first); });
+
+  // Such a gap ends when the node declares itself complete, which is before its repair.
+  core::Hlc lost_up_to{};
+  for (const auto& gap : ledger.gaps) {
+    if (!gap.writer) lost_up_to = std::max(lost_up_to, core::end_of(gap.cuts.end));
+  }
+  auto unproven_from = history::Ledger::never;
+  for (const auto id : roster.members()) {
+    if (id == storage_.options.id) continue;
+    const auto [found, is_new] = members_.try_emplace(id);
+    auto& member = found->second;
+    if (is_new) member.settled = std::max(*first_review_at_, roster.find(id)->since);
+    review_member(id, member, lost_up_to);
+    unproven_from = std::min(unproven_from, first_cut_after(member.settled));
+  }
+  // This causes no write. An older ledger warns about more.
+  ledger.unproven_from = unproven_from;
+}
+
+void OutageTracker::on_heartbeat(core::NodeId member, core::Cut cut) {
+  if (const auto found = members_.find(member); found != members_.end())
+    found->second.heartbeat = cut;
+}
+
+GapTracker::Span OutageTracker::proven_span(core::NodeId id, const Member& member) const {
+  auto span = gaps_.chain_of(id);
+  span.up_to = std::min(span.up_to, bounds_.bound_of(id));  // The rest may not be merged yet.
+  if (!member.linked_at) return span;
+  // Only a rumour over the link shows what the member wrote before it had that link.
+  if (span.up_to < *member.linked_at) span.after = std::max(span.after, *member.linked_at);
+  // A comparison may have come through other members, over a link that has failed unnoticed.
+  const auto compared = std::min(stability_.compared_of(id), member.heartbeat);
+  span.up_to = std::max(span.up_to, core::end_of(compared));
+  return span;
+}
+
+void OutageTracker::review_member(core::NodeId id, Member& member, core::Hlc lost_up_to) {
+  const auto now = clock_.hlc();
+  // The clock may have been set back.
+  member.settled = std::min(member.settled, core::end_of(core::cut_of(now)));
+  member.linked_at = std::min(member.linked_at.value_or(now), now);
+  if (!links_.is_up(id)) member.linked_at.reset();
+
+  auto proven = proven_span(id, member);
+  proven.after = std::max(proven.after, lost_up_to);
+  // A missed write matters until it is replaced, which may happen at any time before its repair.
+  const auto held = std::max(bounds_.bound_of(id), core::end_of(stability_.compared_of(id)));
+  if (held < proven.after) {
+    member.is_awaited = true;
     return;
   }
-  auto least = now;
-  for (const auto id : stability_.membership_history().members()) {
-    if (id != storage_.options.id) least = std::min(least, stability_.compared_of(id));
-  }
-  // A new roster lowers the frontiers, but the earlier comparisons remain true.
-  const auto former = std::min(all_compared_at_, now);
-  all_compared_at_ = std::max(former, least);
+  const bool has_break = std::exchange(member.is_awaited, false) || proven.after > member.settled;
+  // On a link that has stalled for so long, a repair may have overtaken the rumours.
+  const auto due_ms = member.settled.ms() + 1000 * limits::comparison_overdue_cuts;
+  const bool is_overdue = member.linked_at && proven.up_to.ms() > due_ms;
+  if (has_break || is_overdue) settle_without_proof(member);
+  member.settled = std::max(member.settled, proven.up_to);
+}
 
-  const bool is_overdue = former.second + limits::comparison_overdue_cuts < now.second;
-  const bool has_refused = gaps_.refused_up_to() > core::end_of(former);
-  // Such a gap ends when the node declares itself complete, which is before its repair.
-  const bool has_lost_data = std::ranges::any_of(
-      recorder_.ledger().gaps,
-      [former](const history::Gap& gap) { return !gap.writer && gap.cuts.end > former; });
-  if (is_overdue || has_refused || has_lost_data) add_interruption({former, {now.second + 1}});
+void OutageTracker::settle_without_proof(Member& member) {
+  const auto now = core::cut_of(clock_.hlc());
+  add_interruption({std::min(first_cut_after(member.settled), now), {now.second + 1}});
+  member.settled = core::end_of(now);
 }
 
 // This cannot wait for the next cut: another link may be back by then, and hide the interruption.
@@ -162,6 +218,7 @@ void OutageTracker::end_outage(core::Cut now) {
 // This causes no write. If the process ends before the ledger is saved, the interruption of the
 // next start begins at the last contact that was saved, and so includes this one.
 void OutageTracker::note_interruption(core::Cut first) {
+  if (stability_.member_count() < 2) return;
   constexpr auto margin = limits::interruption_margin_cuts;
   const auto now = core::cut_of(clock_.hlc());
   add_interruption(
@@ -169,7 +226,6 @@ void OutageTracker::note_interruption(core::Cut first) {
 }
 
 void OutageTracker::add_interruption(history::Cuts cuts) {
-  if (stability_.member_count() < 2) return;
   const auto now = core::cut_of(clock_.hlc());
   const core::Cut end_max{now.second + limits::interruption_margin_cuts};
   auto& interruptions = recorder_.edit_ledger().interruptions;
@@ -202,7 +258,8 @@ bool OutageTracker::was_interrupted_for(const history::Selection& selection) con
     return !std::ranges::contains(selection.by, gap.writer) &&
            may_hide_write(selection, {gap.cuts, {}});
   };
-  return std::ranges::any_of(ledger.interruptions, std::bind_front(may_hide_write, selection)) ||
+  return may_hide_write(selection, {{ledger.unproven_from, history::Ledger::never}, {}}) ||
+         std::ranges::any_of(ledger.interruptions, std::bind_front(may_hide_write, selection)) ||
          std::ranges::any_of(ledger.gaps, is_missing);
 }
 
@@ -211,7 +268,7 @@ bool OutageTracker::was_interrupted_for(const history::Selection& selection) con
 bool OutageTracker::was_interrupted_at(core::Cut cut) const {
   const auto& ledger = recorder_.ledger();
   const auto has_cut = [cut](const history::Outage& one) { return one.cuts.contains(cut); };
-  return std::ranges::any_of(ledger.interruptions, has_cut) ||
+  return cut >= ledger.unproven_from || std::ranges::any_of(ledger.interruptions, has_cut) ||
          std::ranges::any_of(ledger.outages, has_cut);
 }
 

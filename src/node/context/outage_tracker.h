@@ -13,13 +13,19 @@
 // is either selected or would show as a gap.
 //
 // Writes can also be missed without an outage, because a rumour log on their way has ended or has
-// dropped them. So the time around each sign of that is an interruption: a start of this node, a
-// link that is paused or ends, and a new claim about any member. These are too common to refuse an
-// undo, which only warns. In a small cluster, so is a long time without a comparison with some
-// member, whatever its cause.
+// dropped them. That may leave no sign here, and equal roots say nothing about a replaced write. So
+// a cut has a warning until each other member has *proven* it, in one of two ways:
+//
+//   - Its rumours have arrived past the cut, each naming its predecessor.
+//   - It has had a link to this node all along, and a comparison over that link has passed the cut.
+//
+// Cuts that can no longer be proven become an *interruption*, which lasts until this node holds the
+// missed writes or their successors. So does the time around a start of this node, a link that is
+// paused or ends, and a new claim about any member. All this is too common to refuse an undo.
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <vector>
 
@@ -38,13 +44,16 @@ void merge_closest_outages(std::vector<history::Outage>& outages,
 class OutageTracker {
  public:
   // All outlive this.
-  OutageTracker(replica::Storage& storage, const replica::Clock& clock, const GapTracker& gaps);
+  OutageTracker(replica::Storage& storage, const replica::HeardWrites& bounds,
+                const replica::Clock& clock, const Links& links, const GapTracker& gaps);
 
   // Call it at each cut. `contact`: the last cut at which this node has covered a neighbour that
   // leads to the rest of the cluster. None: it is cut off.
   void on_contact(std::optional<core::Cut> contact, bool has_paused_link);
-  // Call it at each cut, too.
-  void review_comparisons(bool is_large);
+  // Brings the warnings up to date. Call it every few cuts, and before a query. Visits all members.
+  void review_proofs();
+  // A heartbeat for this cut has arrived over the link to the member.
+  void on_heartbeat(core::NodeId member, core::Cut cut);
   // A link is down, but may resume. `has_contact`: another one leads to the rest of the cluster.
   void on_link_paused(bool has_contact);
   // A link has ended for good, and its undelivered frames are lost.
@@ -58,6 +67,18 @@ class OutageTracker {
   bool was_interrupted_at(core::Cut cut) const;
 
  private:
+  struct Member {
+    core::Hlc settled{};  // Every cut up to here is proven, or lies in an interruption.
+    std::optional<core::Hlc> linked_at{};  // None: there is no link.
+    core::Cut heartbeat{};                 // The last one.
+    bool is_awaited = false;               // This node may still be missing one of its writes.
+  };
+
+  // The latest writes of the member that are known to have arrived in all their versions.
+  GapTracker::Span proven_span(core::NodeId id, const Member& member) const;
+  void review_member(core::NodeId id, Member& member, core::Hlc lost_up_to);
+  // Records an interruption from `settled` until now.
+  void settle_without_proof(Member& member);
   bool may_have_missed_writes(core::Cut now) const;
   // An outage since the last contact, without an end.
   history::Outage open_outage() const;
@@ -68,7 +89,9 @@ class OutageTracker {
   void add_interruption(history::Cuts cuts);
 
   replica::Storage& storage_;
+  const replica::HeardWrites& bounds_;
   const replica::Clock& clock_;
+  const Links& links_;
   const GapTracker& gaps_;
   history::Recorder& recorder_ = storage_.records.recorder();
   const stability::Stability& stability_ = storage_.stability;
@@ -84,8 +107,8 @@ class OutageTracker {
   core::Cut contact_at_;
   // The last saved contact of the previous process, until this one has had contact.
   std::optional<core::Cut> stopped_at_;
-  // This node has covered every member up to here. It never precedes the first review.
-  core::Cut all_compared_at_ = history::Ledger::never;
+  std::map<core::NodeId, Member> members_;  // The others.
+  std::optional<core::Hlc> first_review_at_;
   std::uint64_t claims_replaced_ = 0;
   core::Cut link_ended_at_;      // The last call of on_link_ended().
   core::Cut running_at_;         // The last call of on_contact().

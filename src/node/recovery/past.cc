@@ -74,6 +74,14 @@ PastPage::RefusalReason Past::reason_to_refuse(const LocalPast& call) const {
   return shared_.is_frozen() ? frozen : none;
 }
 
+bool Past::may_be_stale(const history::Query& query) const {
+  if (query.kind == history::Query::Kind::undo)
+    return shared_.outages.was_interrupted_for(query.widened());
+  if (query.kind == history::Query::Kind::state)
+    return shared_.outages.was_interrupted_at(query.selection.since);
+  return false;
+}
+
 void Past::on_client_gone(ClientId client) {
   if (client == ClientId{}) return;
   std::erase_if(queue_, [client](const auto& call) { return call.reply_to.client == client; });
@@ -123,6 +131,9 @@ bool Past::must_wait_for_peers() {
 void Past::await_batch(std::uint64_t number) {
   auto& job = jobs_.at(number);
   job.begun_at = shared_.clock.hlc();
+  // A proof that arrives later may rest on writes that the snapshot does not have.
+  shared_.outages.review_proofs();
+  job.may_be_stale = may_be_stale(job.call.query);
   storage_.outbox.after_written([this, number] {
     if (const auto found = jobs_.find(number); found != jobs_.end()) {
       found->second.stage = Stage::awaits_snapshot;
@@ -215,13 +226,8 @@ void Past::on_written(std::uint64_t number, const LocalReply& result) {
 
 void Past::finish(std::uint64_t number, LocalReply reply) {
   const auto job = std::move(jobs_.extract(number).mapped());
-  const auto& query = job.call.query;
-  if (auto* const page = std::get_if<PastPage>(&reply)) {
-    if (query.kind == history::Query::Kind::undo)
-      page->may_be_stale = shared_.outages.was_interrupted_for(query.widened());
-    if (query.kind == history::Query::Kind::state)
-      page->may_be_stale = shared_.outages.was_interrupted_at(query.selection.since);
-  }
+  if (auto* const page = std::get_if<PastPage>(&reply))
+    page->may_be_stale = job.may_be_stale || may_be_stale(job.call.query);
   const bool ends_undo =
       job.call.writes && std::holds_alternative<PastPage>(reply) && job.page->cursor.empty();
   Effect effect = Reply{job.call.reply_to.answer, std::move(reply)};

@@ -45,11 +45,13 @@ class Past {
     core::Hlc begun_at{};
     Stage stage = Stage::awaits_batch;
     bool is_cancelled = false;
+    bool may_be_stale = false;              // As judged before its snapshot.
     std::shared_ptr<history::Page> page{};  // Shared with the body that performs its plans.
     std::optional<LocalReply> result{};     // Of that body.
   };
 
   PastPage::RefusalReason reason_to_refuse(const LocalPast& call) const;
+  bool may_be_stale(const history::Query& query) const;
   bool must_wait_for_peers();
   void await_batch(std::uint64_t number);
   void on_listed(std::uint64_t number, history::Page page);

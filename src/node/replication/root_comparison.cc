@@ -13,6 +13,7 @@ void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat&
   // An early heartbeat may have waited since before the member was forgotten.
   if (joining_.is_forgotten(peer)) return heartbeats_.forget(peer);
   readiness_.on_heartbeat(peer, heartbeat);
+  shared_.outages.on_heartbeat(peer, heartbeat.cut);
   const auto* known = heartbeats_.peer(peer);
   const bool was_equal = known != nullptr && known->equal_at && known->unmatched.empty();
   const auto comparison =

@@ -158,9 +158,9 @@ void RumourTraffic::review_gaps(bool is_last) {
     shared_.outages.on_contact(last_contact(), std::ranges::any_of(loads_.peers(), is_paused));
   auto& gaps = shared_.gaps;
   const bool is_large = neighbours_.is_large();
-  shared_.outages.review_comparisons(is_large);
   // A review visits every member, so a large cluster does it less often.
   if (is_large && !is_last && cut.second % core::limits::cuts_kept != 0) return;
+  shared_.outages.review_proofs();
   // The review counts messages that have arrived, so it is true only once they are merged.
   receiver_.after_arrived([&gaps, heard = gaps.review(is_large)] { gaps.set_heard(heard); });
 }

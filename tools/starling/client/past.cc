@@ -247,7 +247,7 @@ Outcome<void> Past::read_at(const std::string& at, const KeyScope& scope,
   auto done = read("PAST", scope, {"AT", std::to_string(ms)}, take_line);
   if (done && may_be_stale) {
     output_.note(
-        "warning: a member restarted or was not in sync around that time, so this node may have "
+        "warning: this node cannot confirm that it received every write of that time. It may have "
         "missed a write, and may show an OLDER value than the member that made it");
   }
   if (done || !query_error_) return done;

@@ -450,8 +450,8 @@ class UndoRun {
     // Such a write has lost a conflict, so its own host has it in the journal.
     if (totals_.may_be_stale && totals_.keys > 0)
       output_.note(
-          "warning: a member restarted or was not in sync around that time, so this node may have "
-          "missed a write that the selected changes replaced. "
+          "warning: this node cannot confirm that it received every write of that time. It may "
+          "have missed a write that the selected changes replaced. "
           "The undo then restores an OLDER value. To "
           "find and recover such writes after the undo, run on each other member: starling "
           "conflicts list, then starling conflicts restore KEY");
