@@ -215,6 +215,29 @@ TEST_CASE_FIXTURE(Mistake, "an undo keeps the entries that satellites have uploa
   }
 }
 
+TEST_CASE_FIXTURE(Mistake, "an undo restores an upload that was deleted in the same second") {
+  const auto key = core::encode_key("k-orders");
+  const std::vector<core::Bytes> fields{"item", "uploaded", "_satellite", "s17", "_id", "1-1"};
+  const auto length = [&] {
+    return answer(host.call({key}, false, [&](RecordAccess& records) {
+      return std::to_string(replica::Stream{records.collection(key)}.state().shown);
+    }));
+  };
+  crdt::StreamId id;
+  host.call({key}, true, [&](RecordAccess& records) {
+    id = replica::Stream{records.collection(key)}.add(fields);
+    return id.text();
+  });
+  host.call({key}, true, [&](RecordAccess& records) {
+    replica::Stream{records.collection(key)}.erase(id);
+    return id.text();
+  });
+  REQUIRE(length() == "0");
+  host.pass(1s);
+  ask(host, Kind::undo, before);
+  CHECK(length() == "1");
+}
+
 TEST_CASE_FIXTURE(Mistake, "a frozen node reads its past, but performs no undo") {
   host.deliver(LocalAdmin{host.make_reply_to(0), LocalAdmin::Act::freeze});
   CHECK(value_at(host, before) == "old");
