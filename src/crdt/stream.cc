@@ -85,6 +85,12 @@ std::vector<core::BytesView> fields_of(core::BytesView payload) {
   return fields;
 }
 
+bool is_uploaded(core::BytesView payload) {
+  const auto fields = fields_of(payload);
+  const auto count = fields.size();
+  return count >= 4 && fields[count - 4] == sender_field && fields[count - 2] == id_field;
+}
+
 core::Bytes group_payload(const GroupOwner& owner) {
   return core::little_endian(owner.id.value).append(owner.name.substr(0, owner_name_bytes_max));
 }

@@ -68,6 +68,8 @@ std::vector<core::BytesView> fields_of(core::BytesView payload);
 // The fields that an upstream appends to an uploaded entry: the satellite's name, and its id there.
 inline constexpr core::BytesView sender_field = "_satellite";
 inline constexpr core::BytesView id_field = "_id";
+// Whether the payload of an entry ends in these fields.
+bool is_uploaded(core::BytesView payload);
 
 struct GroupOwner {
   core::NodeId id{};

@@ -6,6 +6,7 @@
 #include "core/assert.h"
 #include "core/guards.h"
 #include "core/prng.h"
+#include "crdt/element.h"
 #include "crdt/generations.h"
 #include "crdt/list_position.h"
 #include "crdt/stream.h"
@@ -51,6 +52,17 @@ std::optional<core::Stamp> job_added_by(core::BytesView key) {
   if (split.kind == core::Kind::item) return crdt::stamp_of_position(core::unescape(split.escaped));
   if (split.kind == core::Kind::entry) return crdt::entry_of_name(core::unescape(split.escaped));
   return std::nullopt;
+}
+
+// An undo keeps uploads even if they were made within its period, so no cut stands in for them.
+bool may_be_upload(const Recorder::Leaving& leaving) {
+  const auto& record = leaving.record;
+  if (record.head.tombstone || !core::is_element(leaving.key)) return false;
+  const auto split = core::split_element(leaving.key);
+  if (split.kind != core::Kind::entry) return false;
+  if (job_added_by(leaving.key) != record.head.stamp) return false;
+  if (record.value.size() < leaving.value_bytes) return true;  // The fields were not read.
+  return crdt::is_uploaded(crdt::split_value(split, record.value).payload);
 }
 
 // The value of a share changes under one stamp.
@@ -187,7 +199,8 @@ void Recorder::on_replaced(const Leaving& leaving, const core::RecordHead& succe
       successor.tombstone && core::is_ttl_record(key) && core::holds(Guard::row_before_creation);
   // Under load, the version of the last cut may have no row.
   const bool may_be_only_row = step_seconds_ > 1 && is_delete(successor);
-  if (cuts.first == cuts.end && !may_be_only_row && !is_of_other && !removes_ttl) return;
+  const bool needs_row = cuts.first != cuts.end || may_be_only_row || is_of_other || removes_ttl;
+  if (!needs_row && !(successor.tombstone && may_be_upload(leaving))) return;
 
   const bool is_young = from.ms() + limits::young_ms > now_.ms();
   // Without the row of a late arrival, an older version would seem to have lasted until its

@@ -54,10 +54,7 @@ bool is_upload(const Item& item, const Version& version) {
   if (item.type() != crdt::Type::stream || !version.has_value()) return false;
   if (crdt::entry_of_name(item.name()) != version.head.stamp) return false;
   const auto split = crdt::split_value(core::split_element(item.value.key), version.value);
-  const auto fields = crdt::fields_of(split.payload);
-  const auto count = fields.size();
-  return count >= 4 && fields[count - 4] == crdt::sender_field &&
-         fields[count - 2] == crdt::id_field;
+  return crdt::is_uploaded(split.payload);
 }
 
 // A sum of increments from the shares of one item.
