@@ -698,6 +698,26 @@ TEST_CASE_FIXTURE(ThreeMembers, "the past has a warning before a failure is noti
   CHECK(is_warned(c, {since, {since.second + 1}, {core::NodeId{3}}}));
 }
 
+TEST_CASE_FIXTURE(ThreeMembers, "a heartbeat that overtakes a rumour does not end the warning") {
+  pass(2min);
+  deaf.insert(&c);  // It still receives datagrams.
+  a.set("k", "right");
+  pass(1s);
+  const auto since = last_cut(c);
+  pass(1s);
+  c.set("k", "wrong");
+  pass(until_compared);
+  CHECK(is_read_warned(c, since));
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "a selected member need confirm only the start of an undo") {
+  pass(2min);
+  const auto since = last_cut(c);
+  pass(until_compared);
+  CHECK_FALSE(is_warned(c, {since, last_cut(c), {core::NodeId{1}, core::NodeId{2}}}));
+  CHECK(is_warned(c, {since, last_cut(c), {core::NodeId{1}}}));
+}
+
 TEST_CASE_FIXTURE(ThreeMembers, "only a distant member's rumours show that no write was missed") {
   pass(2min);
   partition(a, c);
@@ -740,6 +760,33 @@ TEST_CASE_FIXTURE(ThreeMembers, "the warning about a distant member outlasts a r
   restarted.start();
   restarted.pass(3s);
   CHECK(is_read_warned(restarted, since));
+}
+
+TEST_CASE_FIXTURE(Members, "an undo reports an upload of which only the delete has arrived") {
+  pass(5s);
+  const auto before = write("old");
+  pass(1s);
+  const auto key = core::encode_key("k-orders");
+  const std::vector<core::Bytes> fields{"item", "uploaded", "_satellite", "s17", "_id", "1-1"};
+  const auto upload = [&](bool is_deleted) {
+    a.call({key}, true, [&](RecordAccess& records) {
+      replica::Stream stream{records.collection(key)};
+      const auto id = stream.add(fields);
+      if (is_deleted) stream.erase(id);
+      return id.text();
+    });
+    pass(1s);
+  };
+  upload(false);
+  bool is_missing = false;
+  SUBCASE("every entry has arrived") {}
+  SUBCASE("one was deleted before it was sent") {
+    upload(true);
+    is_missing = true;
+  }
+  const auto page = page_of(b, ask(b, Kind::undo, before)).page;
+  REQUIRE(page->plans.size() == 1);
+  CHECK((page->plans[0].outcome == history::Outcome::not_kept) == is_missing);
 }
 
 TEST_CASE_FIXTURE(Members, "an undo warns about the time before the upgrade from release 0.4") {
