@@ -258,7 +258,12 @@ bool OutageTracker::was_interrupted_for(const history::Selection& selection) con
     return !std::ranges::contains(selection.by, gap.writer) &&
            may_hide_write(selection, {gap.cuts, {}});
   };
-  return may_hide_write(selection, {{ledger.unproven_from, history::Ledger::never}, {}}) ||
+  // Within the period, the writes of a selected member are never the ones to restore.
+  const auto is_unproven = [&](const auto& one) {
+    const auto needed = selection.has(one.first) ? selection.since : selection.until;
+    return needed >= first_cut_after(one.second.settled);
+  };
+  return std::ranges::any_of(members_, is_unproven) ||
          std::ranges::any_of(ledger.interruptions, std::bind_front(may_hide_write, selection)) ||
          std::ranges::any_of(ledger.gaps, is_missing);
 }
