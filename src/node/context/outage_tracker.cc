@@ -126,6 +126,8 @@ void OutageTracker::on_heartbeat(core::NodeId member, core::Cut cut) {
     found->second.heartbeat = cut;
 }
 
+void OutageTracker::on_link_saturated() { note_interruption(core::cut_of(clock_.hlc())); }
+
 GapTracker::Span OutageTracker::proven_span(core::NodeId id, const Member& member) const {
   auto span = gaps_.chain_of(id);
   span.up_to = std::min(span.up_to, bounds_.bound_of(id));  // The rest may not be merged yet.

@@ -21,7 +21,8 @@
 //
 // Cuts that can no longer be proven become an *interruption*, which lasts until this node holds the
 // missed writes or their successors. So does the time around a start of this node, a link that is
-// paused or ends, and a new claim about any member. All this is too common to refuse an undo.
+// saturated, paused or ends, and a new claim about any member. All this is too common to refuse an
+// undo.
 
 #include <cstddef>
 #include <cstdint>
@@ -52,8 +53,10 @@ class OutageTracker {
   void on_contact(std::optional<core::Cut> contact, bool has_paused_link);
   // Brings the warnings up to date. Call it every few cuts, and before a query. Visits all members.
   void review_proofs();
-  // A heartbeat for this cut has arrived over the link to the member.
+  // The member has sent a heartbeat for this cut, and nothing shows that its rumours lag behind.
   void on_heartbeat(core::NodeId member, core::Cut cut);
+  // A link cannot carry all rumours now, so some may be left to repair.
+  void on_link_saturated();
   // A link is down, but may resume. `has_contact`: another one leads to the rest of the cluster.
   void on_link_paused(bool has_contact);
   // A link has ended for good, and its undelivered frames are lost.
