@@ -13,6 +13,17 @@ crdt::Decimal number_in(const std::optional<Value>& value) {
   return crdt::Decimal::parse(value ? value->text : "0").value_or(crdt::Decimal{});
 }
 
+// Whether the selection has added and deleted this entry of a stream, and only another member may
+// know its fields.
+bool is_unknown_entry(const Item& item, const UndoTerms& terms) {
+  const auto& versions = item.value.versions;
+  if (item.type() != crdt::Type::stream || versions.empty()) return false;
+  if (!versions.back().head.tombstone || !terms.selects(versions.back())) return false;
+  const auto added = crdt::entry_of_name(item.name());
+  if (!added || added->origin == terms.node.self || !terms.selection.has(*added)) return false;
+  return std::ranges::none_of(versions, &Version::has_value);
+}
+
 class KeyPlanner {
  public:
   KeyPlanner(const KeyPart& part, const UndoTerms& terms, KeySurvey& survey)
@@ -93,6 +104,8 @@ class KeyPlanner {
     }
     if (found.outcome == Outcome::popped) ++plan_.popped_items;
     if (found.is_upload && found.wanted) ++plan_.uploaded_entries;
+    // Among uploads, it was probably one, too, and should come back.
+    if (survey_.has_uploads && is_unknown_entry(item, terms_)) note(Outcome::not_kept);
     if (!found.restore) return note(found.outcome);
     // The first upload has created the stream.
     if (survey_.has_uploads && !found.wanted && item.type() == crdt::Type::stream &&
