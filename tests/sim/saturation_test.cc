@@ -368,6 +368,47 @@ TEST_CASE("a large catch-up at 32 kbit/s costs little more than its data, whoeve
   }
 }
 
+// New writes and WAIT wait behind each answer (KI-538).
+TEST_CASE("a repair on a slow metered link lists only a few keys at a time") {
+  constexpr std::size_t office = 0;
+  constexpr std::size_t shop = 1;
+  constexpr std::size_t keys = 20'000;
+  Fleet fleet{{.hosts = 2, .is_metered = true}};
+  fleet.found(fleet.size());
+  fleet.run_for(1min);
+  const auto write_every = [&](std::size_t step) {
+    for (std::size_t number = 0; number < keys; number += step) {
+      fleet.write(office, number);
+      if (number % 100 == 0) fleet.run_for(20ms);
+    }
+    fleet.run_for(1min);
+  };
+  write_every(1);
+  REQUIRE(fleet.run_until([&] { return fleet.is_equal(); }, 2min).has_value());
+  fleet.kill(shop);
+  write_every(10);
+  fleet.kill(office);  // Now only a repair can bring these writes.
+  fleet.start(office);
+  fleet.run_for(10s);
+
+  std::size_t largest_answer = 0;
+  fleet.alter_frame = [&](std::size_t, node::Frame& frame) {
+    auto* const message = std::get_if<reconcile::Message>(&frame.body);
+    if (auto* const probe = std::get_if<reconcile::Probe>(message)) probe->tallies.clear();
+    if (const auto* const reply = std::get_if<reconcile::DescendReply>(message)) {
+      std::size_t items = 0;
+      for (const auto& list : reply->lists) items += list.items.size();
+      largest_answer = std::max(largest_answer, items);
+    }
+  };
+  fleet.network().set_narrow_rate(32'000 / 8);
+  fleet.network().narrow(shop);
+  fleet.start(shop);
+  CHECK(fleet.run_until([&] { return fleet.is_equal(); }, 10min).has_value());
+  CHECK(largest_answer > 0);  // Without tallies, the repair walks the tree.
+  CHECK(largest_answer <= keys / 4);
+}
+
 TEST_CASE("nodes are equal soon after a thaw, and after a slow link has recovered") {
   for (std::uint64_t seed = 1; seed <= 4; ++seed) {
     CAPTURE(seed);
