@@ -238,6 +238,9 @@ struct Descend {
   outlineRecords @6 :UInt16;
   # If not 0, a current responder may outline a range that it would list, and in which it has at
   # least twice this many records: it names adjacent parts of about this size, without items.
+  itemsMax @7 :UInt16;
+  # If not 0, the responder ends its answer with the list that reaches this many items in total.
+  # Release 0.4 ignores it.
 }
 
 struct DescendReply {

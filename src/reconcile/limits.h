@@ -21,6 +21,9 @@ inline constexpr std::size_t sketched_pieces_max = 16 * 1024;
 // On a slow link, a batch holds one second of throughput, but no less than this, so that even a
 // brief connection delivers some records.
 inline constexpr std::size_t batch_bytes_least = 4 * 1024;
+// The same for the lists of one answer on a metered link. Shorter ones would cost a small repair
+// more round trips.
+inline constexpr std::size_t list_bytes_least = 16 * 1024;
 
 // A range that one side lacks is streamed in parts of about this many records. Several parts are
 // asked for at a time, so the stream does not wait for a round trip after each batch.

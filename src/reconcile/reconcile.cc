@@ -146,6 +146,7 @@ void Reconcile::open(SessionOptions options, core::Instant now, Effects& effects
   const bool walks = now < std::exchange(hints.walks_until, std::nullopt).value_or(now);
   options.offers_sketch = !walks && hints.sessions_in_vain < sessions_in_vain_max;
   options.shares_link = hints.shared_round_trip.has_value() || options.replaces_rumours;
+  options.is_metered = options_.is_metered(options.peer);
   options.round_trip = std::exchange(hints.shared_round_trip, {}).value_or(core::Duration{});
   options.passed_winners = std::exchange(hints.passed_winners, {});
   options.outline_records = options_.outline_records;

@@ -175,6 +175,7 @@ void fields(auto& pass, Is<reconcile::Descend> auto& descend) {
              {entries_max, "fingerprints"});
   pass(FIELD(ToList), descend.to_list, AtMost{core::limits::ranges_per_message_max, "ranges"});
   pass(FIELD(OutlineRecords), descend.outline_records);
+  pass(FIELD(ItemsMax), descend.items_max);
 }
 
 void fields(auto& pass, Is<reconcile::DescendReply> auto& reply) {

@@ -110,12 +110,12 @@ Sessions::Sessions(Shared& shared, const Neighbours& neighbours,
       proofs_{proofs},
       deltas_{deltas},
       tracker_{tracker},
-      reconcile_{
-          {options_.id, options_.repair_bytes_per_second,
-           std::bind_front(&Neighbours::is_remote_spoke, &neighbours),
-           std::bind_front(&gossip::Heartbeats::are_alike, &heartbeats), options_.outline_records},
-          storage_.index,
-          prng},
+      reconcile_{{options_.id, options_.repair_bytes_per_second,
+                  std::bind_front(&Neighbours::is_remote_spoke, &neighbours),
+                  std::bind_front(&gossip::Heartbeats::are_alike, &heartbeats),
+                  options_.outline_records, std::bind_front(&Links::is_metered, &shared.links)},
+                 storage_.index,
+                 prng},
       rate_{core::limits::repair_rate_least, options_.repair_bytes_per_second,
             core::limits::repair_rate_most} {}
 

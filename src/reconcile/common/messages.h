@@ -196,6 +196,8 @@ struct Descend {
   // Lets the responder outline a large range instead of listing it: it names parts of about this
   // many records, and no items. 0: it must not.
   std::uint16_t outline_records = 0;
+  // The answer ends with the list that reaches this many items in total. 0: as many as fit.
+  std::uint16_t items_max = 0;
   friend bool operator==(const Descend&, const Descend&) = default;
 };
 

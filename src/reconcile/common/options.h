@@ -41,6 +41,8 @@ struct ReconcileOptions {
   std::function<std::optional<bool>(core::NodeId, core::NodeId)> are_alike =
       [](core::NodeId, core::NodeId) { return true; };
   std::uint16_t outline_records = limits::outline_records;  // 0: this node asks for no streams.
+  // Whether the link to this peer is metered, and so may be very slow.
+  std::function<bool(core::NodeId)> is_metered = [](core::NodeId) { return false; };
 };
 
 }

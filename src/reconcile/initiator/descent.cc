@@ -100,7 +100,8 @@ void Descent::wait_for(std::vector<Piece> pieces, std::uint64_t round) {
 }
 
 std::optional<Descend> Descent::take_question(const Basis& basis, std::uint32_t request,
-                                              bool may_list, std::size_t ranges_max) {
+                                              bool may_list, std::size_t ranges_max,
+                                              std::size_t lists_max) {
   Descend descend;
   descend.basis = basis;
   descend.request = request;
@@ -125,7 +126,7 @@ std::optional<Descend> Descent::take_question(const Basis& basis, std::uint32_t 
     to_cut_.pop_back();
   }
   while (may_list && !to_list_.empty() && bytes < core::limits::batch_bytes_max &&
-         descend.to_list.size() < std::min(lists_per_question, ranges_max)) {
+         descend.to_list.size() < std::min({lists_per_question, ranges_max, lists_max})) {
     bytes += size_of(to_list_.back().piece.range);
     question.round = std::max(question.round, to_list_.back().round + 1);
     descend.to_list.push_back(std::move(to_list_.back().piece.range));

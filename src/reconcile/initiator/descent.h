@@ -48,9 +48,10 @@ class Descent {
   void restrict_to(const std::vector<core::Range>& ranges);
 
   // Returns the next question, or none. It asks for lists only if `may_list`. It names at most
-  // `ranges_max` ranges, or those of one division.
+  // `ranges_max` ranges, or those of one division, and asks for at most `lists_max` lists.
   std::optional<Descend> take_question(const Basis& basis, std::uint32_t request, bool may_list,
-                                       std::size_t ranges_max = SIZE_MAX);
+                                       std::size_t ranges_max = SIZE_MAX,
+                                       std::size_t lists_max = SIZE_MAX);
 
   // The cut of an open question; none when there is no such question.
   std::optional<core::Cut> cut_of(std::uint32_t request) const;

@@ -48,6 +48,7 @@ struct SessionOptions {
   // Rumours fill the link. The session then keeps few requests in flight: see credit().
   bool shares_link = false;
   bool replaces_rumours = false;           // See Reconcile::replace_rumours.
+  bool is_metered = false;                 // Lists are then kept short.
   core::Duration round_trip{};             // Of the shared link, without time spent in queues.
   std::uint16_t outline_records = 0;       // See Descend.
   std::set<core::Bytes> passed_winners{};  // See Reconcile::on_passed_winners.

@@ -62,7 +62,8 @@ core::Result<void> Session::on(DescendReply reply, core::Instant now, Effects& e
   if (reply.outlines > 0 && outline_records() == 0)
     return fail(Errc::unexpected, "an unrequested outline");
   const auto& index = context_.index;
-  list_size_.on_done(options_.shares_link ? size_of(Message{reply}) : 0, options_.round_trip, now);
+  const bool is_measured = options_.shares_link || options_.is_metered;
+  list_size_.on_done(is_measured ? size_of(Message{reply}) : 0, options_.round_trip, now);
   // On a slow link every answer may outlast its cut. At a later cut of ours some more keys differ,
   // which does no harm to a repair.
   const bool may_use_later = index.is_kept(index.newest_cut());
@@ -374,10 +375,18 @@ std::size_t Session::credit() const {
 
 void Session::ask_divisions(core::Instant now, Effects& effects) {
   constexpr std::size_t bytes_of_leaf = 1024;
+  constexpr std::size_t bytes_of_item = 16;
   const auto ranges_max = options_.shares_link ? list_size_.bytes() / bytes_of_leaf : SIZE_MAX;
+  // Records, new writes and their confirmations wait behind each answer. Divisions are not limited:
+  // if few keys differ, their answers are short, and more questions would only add round trips.
+  const bool limits_lists = options_.is_metered && !options_.shares_link;
+  const auto list_bytes = std::max(list_size_.bytes(), limits::list_bytes_least);
+  const auto lists_max = limits_lists ? list_bytes / bytes_of_leaf : SIZE_MAX;
   while (descent_.in_flight() < credit()) {
-    auto question = descent_.take_question(basis_, requests_ + 1, may_list(), ranges_max);
+    auto question =
+        descent_.take_question(basis_, requests_ + 1, may_list(), ranges_max, lists_max);
     if (!question) return;
+    if (limits_lists) question->items_max = static_cast<std::uint16_t>(list_bytes / bytes_of_item);
     list_size_.on_begun(now);
     ++requests_;
     question->session = options_.id;

@@ -52,6 +52,8 @@ ListJob::ListJob(const merkle::Index& index, const Descend& descend,
       basis_{descend.basis},
       outline_records_{
           terms.are_we_current ? std::min(descend.outline_records, limits::outline_records) : 0U},
+      items_max_{descend.items_max == 0 ? items_max
+                                        : std::min<std::size_t>(descend.items_max, items_max)},
       reply_{.session = descend.session, .request = descend.request},
       chunks_left_{descend.to_list.size() + limits::answer_spare_chunks},
       late_at_{now + limits::answer_time} {
@@ -144,7 +146,7 @@ void ListJob::handle_chunk(Listings::Chunk chunk, core::Instant now) {
   --chunks_left_;
   reply_.lists.push_back(std::move(list));
   if (chunk.is_whole) were_asked_.pop_front();
-  const bool is_full = items_ >= items_max || chunks_left_ == 0 || now >= late_at_ ||
+  const bool is_full = items_ >= items_max_ || chunks_left_ == 0 || now >= late_at_ ||
                        reply_.divisions.size() + reply_.lists.size() + listings_.size() >=
                            core::limits::ranges_per_message_max;
   if (is_full) stop_listing();

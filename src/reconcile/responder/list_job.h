@@ -38,6 +38,7 @@ class ListJob {
   const merkle::Index& index_;
   Basis basis_;
   std::uint64_t outline_records_;  // 0: nothing is outlined.
+  std::size_t items_max_;
   std::size_t still_to_come_ = 0;  // Ranges of the question that have no entry in the answer yet.
   DescendReply reply_;
   std::size_t bytes_ = 0;
