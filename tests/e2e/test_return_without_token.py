@@ -21,6 +21,7 @@ with Cluster(count=3, settings={"peers.forget_after": "5s"}) as cluster:
         old = stop_until_removed(office, b, c)
         contains(office.cli("doctor").stdout, "edge-b was removed automatically", "edge-c was removed automatically")
         contains(office.cli("status").stdout, "removed while offline")
+        contains(office.cli("check", "--all", check=True).stderr, "2 hosts were removed as absent and not checked")
         # Without --yes, the command only shows its warnings.
         contains(office.cli("cluster", "leave").stderr, "2 absent hosts", "starling cluster meet")
         office.redis("DEL", "offer")
