@@ -88,6 +88,13 @@ void note_unchecked_satellites(const api::Status& status, Output& output) {
               " not checked; for those, use starling satellites wait SCOPE");
 }
 
+// They are not members now, but they will return, and know only what they knew when they left.
+void note_unchecked_absent_hosts(const api::Status& status, Output& output) {
+  if (!status.absent || status.absent->empty()) return;
+  output.note(plural(status.absent->size(), "host was", "hosts were") +
+              " removed as absent and not checked; see starling status");
+}
+
 constexpr auto nothing_compared = "no other member is reachable, so nothing was compared";
 
 bool is_alone(const Verdict& verdict) { return verdict.members == 1 && !verdict.ignored.empty(); }
@@ -340,6 +347,7 @@ Outcome<Exit> run(const Check& command, Context context) {
     command.skips_offline ? list_offline(checked.verdict, context.output)
                           : note_unchecked(checked.verdict, context.output);
     note_unchecked_satellites(status, context.output);
+    if (command.is_whole_roster) note_unchecked_absent_hosts(status, context.output);
     if (checked.is_second_round && !checked.verdict.is_equal()) {
       context.output.note(
           "every member was in sync once, but new writes arrived and the second comparison did not "
