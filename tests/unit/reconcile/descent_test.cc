@@ -74,6 +74,18 @@ TEST_CASE("a restricted descent lists from the first needed key of a piece to th
         std::vector<core::Range>{{"ud", "uk"}, {"uk", "um"}});
 }
 
+TEST_CASE("a descent with short lists divides nothing while a question's worth of them waits") {
+  Asked one;
+  one.descent.put_back(1);
+  one.descent.list_again({"ua", "ub"}, 1);
+  one.descent.list_again({"ub", "uc"}, 1);
+  const auto first = one.descent.take_question(one.ours.basis(), 2, true, SIZE_MAX, 2).value();
+  CHECK(first.to_list.size() == 2);
+  REQUIRE(first.divisions.empty());
+  const auto second = one.descent.take_question(one.ours.basis(), 3, true, SIZE_MAX, 2).value();
+  CHECK(second.divisions.size() == 1);
+}
+
 TEST_CASE("an empty answer means that the ranges are equal") {
   Asked one;
   CHECK(one.descent.on_reply({.request = 1}).has_value());
