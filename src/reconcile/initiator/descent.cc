@@ -109,7 +109,8 @@ std::optional<Descend> Descent::take_question(const Basis& basis, std::uint32_t 
   question.basis = basis;
   std::size_t fingerprints = 0;
   std::size_t bytes = 0;
-  while (!to_cut_.empty() && bytes < core::limits::batch_bytes_max) {
+  // A short answer only names most of the leaves that it finds, so they would pile up.
+  while (!to_cut_.empty() && bytes < core::limits::batch_bytes_max && to_list_.size() < lists_max) {
     auto division = divide(index_, to_cut_.back().piece, basis);
     if (division) {
       fingerprints += division->fingerprints.size();

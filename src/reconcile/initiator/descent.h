@@ -48,7 +48,8 @@ class Descent {
   void restrict_to(const std::vector<core::Range>& ranges);
 
   // Returns the next question, or none. It asks for lists only if `may_list`. It names at most
-  // `ranges_max` ranges, or those of one division, and asks for at most `lists_max` lists.
+  // `ranges_max` ranges, or those of one division, and asks for at most `lists_max` lists. While
+  // that many wait, it divides nothing.
   std::optional<Descend> take_question(const Basis& basis, std::uint32_t request, bool may_list,
                                        std::size_t ranges_max = SIZE_MAX,
                                        std::size_t lists_max = SIZE_MAX);
@@ -66,7 +67,7 @@ class Descent {
 
   std::size_t in_flight() const { return questions_.size(); }
   bool has_pieces() const { return !to_cut_.empty() || !to_list_.empty(); }
-  // Whether take_question() has something to ask.
+  // Whether take_question() has something to ask, unless `lists_max` holds it back.
   bool has_question(bool may_list) const { return may_list ? has_pieces() : !to_cut_.empty(); }
   bool is_done() const { return !has_pieces() && questions_.empty(); }
   std::uint64_t rounds() const { return rounds_; }
