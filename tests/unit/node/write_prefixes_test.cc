@@ -394,12 +394,44 @@ TEST_CASE_FIXTURE(Owner, "a comparison leaves what a satellite could not hold") 
   a.set("s:" + std::string(300, 'k'), "v");
   a.set("s:large", std::string(replica::OwnKeys::row_bytes_max + 1, 'v'));
   wait(10s);
+  CHECK(rows_sent() == 0);
+  a.del("s:large");
   replace_disk();
   settle_with(a);
   CHECK(rows_sent() == 0);
 }
 
 // ---- disks --------------------------------------------------------------------------------------
+
+TEST_CASE_FIXTURE(Owner, "a satellite does not take over a prefix with a value that is too large") {
+  replace_disk();
+  const std::string large(replica::OwnKeys::row_bytes_max + 1, 'v');
+  const auto set_large_field = [&] {
+    call(a, "s:large", [&](RecordAccess& records, const core::Bytes& key) {
+      records.collection(key).put(Type::hash, {.name = "photo", .value = large});
+    });
+  };
+  SUBCASE("the only field, which the first comparison would delete") { set_large_field(); }
+  SUBCASE("one of several fields") {
+    set_fields(a, "s:large", 1, 2);
+    set_large_field();
+  }
+  SUBCASE("a string") { a.set("s:large", large); }
+  const auto bytes = content_of(a, "s:large").size();
+  REQUIRE(bytes > large.size());
+
+  connect(a);
+  wait(2min);
+  CHECK(content_of(a, "s:large").size() == bytes);
+  CHECK(shop.node.access_to(0, "s:large") == Access::preparing);
+  CHECK(uploads().is_blocked());
+  CHECK(uploads().key == "s:large");
+
+  a.del("s:large");
+  settle_with(a);
+  CHECK(shop.node.access_to(0, "s:large") == Access::owned);
+  CHECK_FALSE(uploads().is_blocked());
+}
 
 TEST_CASE_FIXTURE(Owner, "a new disk downloads its prefix before clients may use it") {
   for (int key = 0; key < 2500; ++key) shop.set("s:" + std::to_string(key), "v");
