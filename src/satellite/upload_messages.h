@@ -164,8 +164,9 @@ struct Checked {
   core::Bytes end{};  // It covers the range up to here. Empty: the satellite must ask again later.
   std::uint64_t differing = 0;    // Bit n: the nth digest differs.
   std::vector<RowHash> hashes{};  // The upstream's rows in those buckets.
-  std::vector<KeyRows> keys{};    // Of a download.
-  std::string lagging{};          // A member whose writes the upstream is waiting for.
+  // Of a download. Without an `end`, it only names a key with a value that is too large for a row.
+  std::vector<KeyRows> keys{};
+  std::string lagging{};  // A member whose writes the upstream is waiting for.
   friend bool operator==(const Checked&, const Checked&) = default;
 };
 

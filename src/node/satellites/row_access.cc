@@ -130,11 +130,14 @@ class RowListing : public std::enable_shared_from_this<RowListing> {
       list_key(records, keys_.back());
     };
     calls_.read_strictly(keys_.back(), body, [this, self = shared_from_this()](auto refusal) {
+      const auto key = std::move(keys_.back());
       keys_.pop_back();
       if (refusal && refusal != Refusal::corrupt && refusal != Refusal::too_large)
         return done_(std::nullopt);
       if (refusal) part_ = {.rows = page_.rows + 1, .bytes = page_.bytes};
+      if (refusal == Refusal::too_large && satellite::is_uploadable(key)) part_.oversized = key;
       page_.is_damaged |= refusal == Refusal::corrupt;
+      if (page_.oversized.empty()) page_.oversized = part_.oversized;
       page_.rows = part_.rows;
       page_.bytes = part_.bytes;
       std::ranges::move(part_.hashes, std::back_inserter(page_.hashes));
@@ -149,7 +152,10 @@ class RowListing : public std::enable_shared_from_this<RowListing> {
     part_.bytes += satellite::bytes_of(rows);
     if (rows.type == Type::none || rows.type > Type::zset) return;
     if (crdt::is_over(rows.expiry_ms, query_.expired_by_ms)) return;
-    if (rows.value.size() > replica::OwnKeys::row_bytes_max) return;
+    if (rows.value.size() > replica::OwnKeys::row_bytes_max) {
+      part_.oversized = key;
+      return;
+    }
     const bool is_collection = rows.type != Type::string;
     if (!query_.has_values && query_.range.contains(key)) {
       const bool is_mixed = is_collection && has_other_expiry(records, rows);
@@ -175,7 +181,10 @@ class RowListing : public std::enable_shared_from_this<RowListing> {
       auto row = row_of(rows.type, element);
       ++part_.rows;
       part_.bytes += name.size() + row.name.size() + row.value.size();
-      if (!satellite::is_uploadable(row)) return true;
+      if (!satellite::is_uploadable(row)) {
+        part_.oversized = rows.key;
+        return true;
+      }
       if (query_.has_values) {
         rows.elements.push_back(std::move(row));
       } else {

@@ -38,6 +38,7 @@ struct RowPage {
   std::size_t rows = 0;                      // These two include what was left out.
   std::size_t bytes = 0;
   bool is_damaged = false;  // It also leaves out a corrupt key.
+  core::Bytes oversized{};  // A key with a value that was left out for its size; empty: none.
 };
 // Takes several turns, which `calls` must outlive. `done` gets nothing if the node is too busy.
 void list_rows(OwnCalls& calls, RowQuery query, std::function<void(std::optional<RowPage>)> done);

@@ -80,6 +80,11 @@ void RowChecker::on_listed(satellite::LinkId id, std::optional<RowPage> page) {
   const auto& check = *link->second.check;
   // Another member may repair the key. A satellite that lacked it would delete it.
   if (!page || (page->is_damaged && check.is_download())) return reply(id, satellite::Checked{});
+  // The satellite would take a part of this key for all of it, and later erase the rest.
+  if (check.is_download() && !page->oversized.empty()) {
+    satellite::KeyRows named{.key = std::move(page->oversized)};
+    return reply(id, satellite::Checked{.keys = {std::move(named)}});
+  }
   auto checked = check.is_download()
                      ? satellite::Checked{.keys = std::move(page->keys)}
                      : satellite::compare_digests(check.digests, std::move(page->hashes));

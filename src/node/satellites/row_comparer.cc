@@ -49,6 +49,7 @@ void RowComparer::clear() {
   downloads_.clear();
   page_.reset();
   lagging_.clear();
+  oversized_.clear();
 }
 
 std::optional<core::Hlc> RowComparer::oldest() const {
@@ -146,6 +147,14 @@ bool RowComparer::on_checked(satellite::Checked checked) {
   if (!std::exchange(is_asking_, false)) return false;
   if (!page_) return true;
   lagging_ = checked.lagging;
+  oversized_.clear();
+  if (checked.end.empty() && !checked.keys.empty()) {
+    if (!is_downloading() || !satellite::is_valid(*scope_, checked.keys.front())) return false;
+    oversized_ = checked.keys.front().key;
+    // This takes an operator, and the upstream reads the large value for each attempt.
+    pause(satellite::limits::refused_pause_most);
+    return true;
+  }
   if (checked.end.empty()) {
     pause(retries_.next());
     return true;

@@ -29,6 +29,8 @@ constexpr std::chrono::seconds connect_grace{10};
 constexpr auto enrol_again =
     "run starling satellites invite SCOPE --name NAME on a member, and starling join INVITATION "
     "here, with --keep-data if this satellite uploads";
+constexpr auto oversized_cause =
+    "a write prefix cannot be downloaded, because the members have a value above 1 MiB under it";
 constexpr auto wait_for_member = "wait; if this lasts, run starling doctor on that member";
 
 // ---- the link -----------------------------------------------------------------------------------
@@ -164,6 +166,8 @@ std::string why_not_in_sync(const node::Status& status, const ConnectionStatus& 
     case MirrorStatus::State::offline:
       return why_offline(connection);
     case MirrorStatus::State::catching_up:
+      if (status.uploads && status.uploads->problem == satellite::UploadStatus::Problem::oversized)
+        return oversized_cause;
       if (is_waiting_for_member(status)) {
         return fmt::format("it is waiting until {} has caught up with the member {}",
                            connection.upstream_name, status.uploads->lagging);
@@ -261,6 +265,12 @@ UploadTrouble trouble_of(satellite::UploadStatus::Problem problem) {
     case unreadable:
       return {"one of the keys cannot be read here, so the members keep their copy",
               "starling status names the key; write it again, or delete it", true};
+    case oversized:
+      return {oversized_cause,
+              "starling status names the key. On a member, run starling satellites remove NAME, "
+              "then rename, shorten or delete the key, and run starling satellites invite SCOPE "
+              "--name NAME; then run starling join --keep-data INVITATION here",
+              true};
     case member_lags:
       return {"the write prefixes cannot be downloaded, because another member may have newer keys",
               "starling status names that member; start it. Or, to do without its keys, run: "
