@@ -207,6 +207,19 @@ TEST_CASE("a node reports that it is isolated even if the others shut down clean
   CHECK(worst_of(from, "member").fix.contains("starling invite on one of your current members"));
 }
 
+TEST_CASE("an isolated hub is told that members behind NAT have to call it") {
+  auto from = healthy();
+  auto& members = from.node.members;
+  members.resize(2);
+  members[1].state = MemberState::dead;
+  members[1].is_linked = false;
+  members[0].role = membership::Role::hub;
+  CHECK(worst_of(from, "member").level == Level::failure);
+  CHECK(worst_of(from, "member").fix.contains("with this host's address"));
+  members[0].role = membership::Role::spoke;
+  CHECK_FALSE(worst_of(from, "member").fix.contains("with this host's address"));
+}
+
 TEST_CASE("a spoke blames a silent hub only if it reaches another one") {
   auto from = healthy();
   auto& members = from.node.members;
