@@ -224,6 +224,12 @@ void look_for_others(const Status& status, Findings& findings) {
       "check this host's network, and that the other members are running; if addresses have "
       "changed, run starling cluster meet ADDRESS here with a member's current address, such as "
       "10.0.0.4:7381";
+  // After a restart, a hub may not know its role.
+  if (membership::permanent_role(status.members.front().role) != membership::Role::spoke) {
+    fix +=
+        "; if the members are behind NAT, run that command on one of them instead, with this "
+        "host's address, until it succeeds";
+  }
   // Anyone can cause a refusal, so the advice must not point to the refused host.
   if (std::ranges::any_of(status.refused_peers, &node::RefusedPeer::was_dialled)) {
     fix +=
