@@ -153,6 +153,7 @@ void ChangeLog::shorten(Offset chain) {
   if (!is_kept(chain)) return;
   Chain left{chain, chain};
   for (auto offset = entry(chain).before; is_kept(offset);) {
+    ++steps_;
     const auto before = entry(offset).before;
     if (const auto change = at(offset); change.removed || change.added) {
       left.oldest = offset;
@@ -174,6 +175,7 @@ void ChangeLog::link(Chain& chain, Offset offset) {
 }
 
 ChangeLog::Offset ChangeLog::append(Chain& chain, Offset offset) {
+  ++steps_;
   auto moved = entry(offset);
   const auto before = std::exchange(moved.before, nowhere);
   set(offset, moved);

@@ -41,6 +41,8 @@ class ChangeLog {
   bool is_empty() const { return first_ == next_; }
   std::size_t size() const { return size_; }
   std::size_t bytes() const { return next_ - first_; }
+  // How often a walk has gone from one change of a chain to the next.
+  std::uint64_t steps() const { return steps_; }
 
   // Appends `change` at next(), making it the latest change in `chain`.
   void push(const Change& change, Offset chain);
@@ -59,6 +61,7 @@ class ChangeLog {
   // `visitor(change, offset)`.
   void visit_chain(Offset chain, Offset since, auto visitor) const {
     while (is_kept(chain) && chain >= since) {
+      ++steps_;
       const auto before = entry(chain).before;
       visitor(at(chain), chain);
       chain = before;
@@ -107,6 +110,7 @@ class ChangeLog {
   Offset first_ = nowhere + 1;
   Offset next_ = nowhere + 1;
   std::size_t size_ = 0;
+  mutable std::uint64_t steps_ = 0;
 };
 
 }

@@ -265,6 +265,7 @@ bool Index::is_low_on_memory() const { return impl_->settling.is_low_on_memory()
 std::size_t Index::settling_bytes() const { return impl_->settling.bytes(); }
 std::size_t Index::settling_changes() const { return impl_->settling.changes(); }
 std::size_t Index::changes_above(Cut cut) const { return impl_->settling.changes_above(cut); }
+std::uint64_t Index::chain_steps() const { return impl_->tree.changes().steps(); }
 std::size_t Index::leaves() const { return impl_->tree.leaves(); }
 std::pair<Range, Summary> Index::leaf_at(BytesView key) const {
   return {impl_->tree.leaf_of(key), impl_->tree.summary_of_leaf(key)};

@@ -150,6 +150,7 @@ class Index {
   std::size_t settling_bytes() const;
   std::size_t settling_changes() const;
   std::size_t changes_above(core::Cut cut) const;
+  std::uint64_t chain_steps() const;  // The work spent on searching changes so far.
   std::size_t leaves() const;
   // The leaf that holds `key`, with the summary of its newest records.
   std::pair<core::Range, Summary> leaf_at(core::BytesView key) const;
