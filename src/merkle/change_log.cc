@@ -134,6 +134,12 @@ std::optional<Change> ChangeLog::find(Offset offset) const {
   return is_kept(offset) ? std::optional{at(offset)} : std::nullopt;
 }
 
+core::BytesView ChangeLog::key_at(Offset offset) const {
+  Entry entry;
+  const auto* const key = take(address(offset), entry);
+  return {key, entry.key_bytes};
+}
+
 bool ChangeLog::replace_added(Offset offset, const RecordHead& added) {
   const EncodedHead encoded{added};
   const auto entry = this->entry(offset);
@@ -188,7 +194,7 @@ ChangeLog::Offset ChangeLog::divide(Offset& chain, core::BytesView boundary) {
   Chain left;
   Chain right;
   for (auto offset = chain; is_kept(offset);) {
-    offset = append(at(offset).key < boundary ? left : right, offset);
+    offset = append(key_at(offset) < boundary ? left : right, offset);
   }
   chain = left.latest;
   return right.latest;
@@ -202,6 +208,16 @@ ChangeLog::Offset ChangeLog::join(Offset a, Offset b) {
   }
   link(joined, std::max(a, b));  // The rest of the longer chain stays as it is.
   return joined.latest;
+}
+
+std::vector<ChangeLog::Offset> ChangeLog::unchain(Offset chain) {
+  std::vector<Offset> offsets;
+  while (is_kept(chain)) {
+    offsets.push_back(chain);
+    Chain single;
+    chain = append(single, chain);
+  }
+  return offsets;
 }
 
 }

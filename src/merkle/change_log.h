@@ -15,6 +15,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "core/bytes.h"
 #include "core/record.h"
@@ -48,8 +49,11 @@ class ChangeLog {
   void push(const Change& change, Offset chain);
   core::Cut oldest_cut() const { return entry(first_).cut; }
   void drop_oldest();
+  bool is_kept(Offset offset) const { return offset >= first_; }
   // None if the change was dropped. The key is valid until then.
   std::optional<Change> find(Offset offset) const;
+  // The change must be kept.
+  core::BytesView key_at(Offset offset) const;
   // Returns false and changes nothing if `added` does not fit in the space of the head it replaces.
   bool replace_added(Offset offset, const core::RecordHead& added);
   // Leaves only the key and the cut.
@@ -76,6 +80,8 @@ class ChangeLog {
   // Moves the changes of keys at or above `boundary` to a new chain, and returns that.
   Offset divide(Offset& chain, core::BytesView boundary);
   Offset join(Offset a, Offset b);
+  // Makes each change of `chain` a chain of its own. Returns them, the latest first.
+  std::vector<Offset> unchain(Offset chain);
 
  private:
   // The key and the two heads follow.
@@ -95,7 +101,6 @@ class ChangeLog {
   };
 
   static Offset begin_of_next(Offset end);
-  bool is_kept(Offset offset) const { return offset >= first_; }
   char* address(Offset offset) const;
   Entry entry(Offset offset) const;
   void set(Offset offset, const Entry& entry);

@@ -16,10 +16,6 @@ using core::RecordHead;
 constexpr int dropped_per_change = 4;
 constexpr int dropped_per_turn = 1024;
 constexpr std::size_t dropped_when_lending = 128 * 1024;  // Some milliseconds.
-// Even a busy leaf seldom has a longer chain of changes.
-constexpr std::size_t usual_chain_changes = 1024;
-// The steps that removals may spend on longer chains in each cut. They take tens of milliseconds.
-constexpr std::size_t long_search_steps_max = 1024 * 1024;
 // Upper bound for the size of added_at_ per change.
 constexpr std::size_t slots_per_change = 2;
 
@@ -106,11 +102,9 @@ void CutSums::insert(core::BytesView key, const RecordHead& newest, const Record
   std::optional<RecordHead> hidden;       // What `cut` has shown so far.
   std::vector<RecordHead> later{newest};  // Versions that are in later cuts only.
   const auto visit = [&](const auto& visitor) {
-    tree_.changes().visit_chain(tree_.latest_beside(key), first_above(cut),
-                                [&](const Change& change, ChangeLog::Offset offset) {
-                                  if (change.key == key && !is_stale(change))
-                                    visitor(change, offset);
-                                });
+    tree_.visit_changes_of(key, first_above(cut), [&](const Change& change, auto offset) {
+      if (!is_stale(change)) visitor(change, offset);
+    });
   };
   std::optional<RecordHead> ended;
   visit([&](const Change& change, auto) {
@@ -159,21 +153,11 @@ void CutSums::forget(const Change& change, ChangeLog::Offset offset) {
 }
 
 void CutSums::on_removed(core::BytesView key, const RecordHead& newest) {
-  // If the newest version is in every kept cut, all changes of the key are stale. Do not walk the
-  // chain then: after removals have joined many leaves, it is very long.
+  // If the newest version is in every kept cut, all changes of the key are stale.
   if (cut_of(newest) <= oldest_) return;
-  const auto chain = tree_.latest_beside(key);
-  std::size_t steps = 0;
-  tree_.changes().visit_chain(chain, ChangeLog::nowhere, [&](const Change& change, auto offset) {
-    ++steps;
-    if (change.key == key) forget(change, offset);
-  });
-  tree_.changes().shorten(chain);
-  // The rest of a large collection would take quadratic time. Once every kept cut contains those
-  // records, they need no search.
-  if (steps <= usual_chain_changes || cut_of(newest) > newest_) return;
-  long_search_steps_ += steps;
-  if (long_search_steps_ > long_search_steps_max) keep_from(cut_of(newest));
+  tree_.visit_changes_of(key, ChangeLog::nowhere,
+                         [this](const Change& change, auto offset) { forget(change, offset); });
+  tree_.shorten_chains_of(key);
 }
 
 void CutSums::pass(const core::PurgePoint& point) {
@@ -194,7 +178,7 @@ void CutSums::pass(const core::PurgePoint& point) {
 // ---- cuts ---------------------------------------------------------------------------------------
 
 void CutSums::advance(core::Cut newest) {
-  if (newest > newest_) long_search_steps_ = 0;
+  if (newest > newest_) tree_.drop_empty_buckets();
   newest_ = std::max(newest_, newest);
   if (newest_.second >= core::limits::cuts_kept) {
     keep_from({newest_.second - core::limits::cuts_kept + 1});

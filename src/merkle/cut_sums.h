@@ -41,8 +41,7 @@ class CutSums {
   void on_ended(core::BytesView key, const core::RecordHead& before, core::Cut cut,
                 const Summary& delta);
   bool can_end_at(core::Cut cut) const { return cut > newest_ && bytes() < bytes_max_ / 2; }
-  // Removes the key from every cut. `newest` was its newest version. If that has taken too long
-  // lately, also drops the cuts before that version.
+  // Removes the key from every cut. `newest` was its newest version.
   void on_removed(core::BytesView key, const core::RecordHead& newest);
   // Removes versions at or before `point` from every cut: the key is absent there. They still hide
   // older versions. Walks all changes.
@@ -100,7 +99,6 @@ class CutSums {
   const DigestKey& key_;
   const std::size_t bytes_max_;
   std::size_t lent_ = 0;
-  std::size_t long_search_steps_ = 0;    // Of on_removed(), since the newest cut was settled.
   std::map<core::Cut, Window> windows_;  // Only cuts above the oldest one.
   // A hash table from the stamp of a newest version to the offset of its change. It lets a busy key
   // have one change for each cut. If two stamps collide, the older entry is lost, and its key gets

@@ -88,11 +88,13 @@ std::optional<std::vector<Segment>> Index::Impl::cut(
 }
 
 void Index::Impl::roll_back(const Range& range, std::vector<Segment>& pieces, Cut to) const {
-  // Each piece consists of whole leaves, and these come in order.
   auto piece = pieces.begin();
   tree.visit_changes(range, settling.first_above(to), [&](const Change& change) {
     if (change.cut <= to) return;
-    while (change.key >= piece->range.end) ++piece;
+    if (!piece->range.contains(change.key)) {
+      piece = std::ranges::partition_point(
+          pieces, [&](const Segment& one) { return one.range.end <= change.key; });
+    }
     piece->summary -= settling.summary_of(change);
   });
 }

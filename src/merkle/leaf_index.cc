@@ -42,6 +42,11 @@ struct LeafIndex::Child : Subtree {
 namespace {
 
 constexpr int root_height = core::limits::tree_levels - 1;
+// After a longer walk, a chain moves to the buckets. Up to about half this length, moving it would
+// cost more than walking it for each of its boundaries.
+constexpr std::uint64_t steps_per_boundary_max = 4096;
+// The same for a search of one key, which may be repeated for every key in the chain.
+constexpr std::uint64_t steps_per_key_max = 256;
 
 // What a key takes besides the string itself.
 std::size_t heap_bytes(core::BytesView key) {
@@ -142,8 +147,8 @@ void LeafIndex::add(const Summary& delta, const Change& change) {
 
 void LeafIndex::visit_changes(const core::Range& range, ChangeLog::Offset since,
                               const std::function<void(const Change&)>& visitor) const {
-  const auto visit_leaf = [&](const Child& leaf) {
-    changes_.visit_chain(leaf.latest, since, [&](const Change& change, auto) {
+  const auto visit_chain = [&](ChangeLog::Offset chain) {
+    changes_.visit_chain(chain, since, [&](const Change& change, auto) {
       if (range.contains(change.key)) visitor(change);
     });
   };
@@ -155,15 +160,39 @@ void LeafIndex::visit_changes(const core::Range& range, ChangeLog::Offset since,
       if (child.below) {
         self(*child.below);
       } else {
-        visit_leaf(child);
+        visit_chain(child.latest);
       }
     }
   };
   walk(*root_);
+  buckets_.visit_chains(range, visit_chain);
 }
 
-ChangeLog::Offset LeafIndex::latest_beside(core::BytesView key) const {
-  return leaf_with(key).latest;
+void LeafIndex::visit_changes_of(
+    core::BytesView key, ChangeLog::Offset since,
+    const std::function<void(const Change&, ChangeLog::Offset)>& visitor) {
+  const auto visit_own = [&](const Change& change, ChangeLog::Offset offset) {
+    if (change.key == key) visitor(change, offset);
+  };
+  changes_.visit_chain(buckets_.chain_of(key), since, visit_own);
+  auto& leaf = leaf_with(key);
+  const auto steps = changes_.steps();
+  changes_.visit_chain(leaf.latest, since, visit_own);
+  if (changes_.steps() - steps > steps_per_key_max) buckets_.take(leaf.latest);
+}
+
+void LeafIndex::visit_changes_beside(core::BytesView key,
+                                     const std::function<void(const Change&)>& visitor) {
+  auto& leaf = leaf_with(key);
+  const auto steps = changes_.steps();
+  changes_.visit_chain(leaf.latest, ChangeLog::nowhere,
+                       [&](const Change& change, auto) { visitor(change); });
+  if (changes_.steps() - steps > steps_per_boundary_max) buckets_.take(leaf.latest);
+}
+
+void LeafIndex::shorten_chains_of(core::BytesView key) {
+  changes_.shorten(buckets_.chain_of(key));
+  changes_.shorten(leaf_with(key).latest);
 }
 
 void LeafIndex::split(core::BytesView boundary, std::uint64_t key_hash, const Summary& right) {
@@ -184,7 +213,12 @@ void LeafIndex::split(core::BytesView boundary, std::uint64_t key_hash, const Su
   unsave(leaf);
 
   auto moved = right;
+  const auto steps = changes_.steps();
   auto latest = changes_.divide(leaf.latest, boundary);
+  if (changes_.steps() - steps > steps_per_boundary_max) {
+    buckets_.take(leaf.latest);
+    buckets_.take(latest);
+  }
   std::unique_ptr<Node> below;
   for (std::size_t height = 0; height <= static_cast<std::size_t>(level); ++height) {
     auto& children = path[height].node->children;
@@ -232,7 +266,9 @@ void LeafIndex::join(core::BytesView boundary) {
       std::ranges::move(joining.below->children, std::back_inserter(before.below->children));
       before.below->prepare_search();
     } else {
+      const auto steps = changes_.steps();
       before.latest = changes_.join(before.latest, joining.latest);
+      if (changes_.steps() - steps > steps_per_boundary_max) buckets_.take(before.latest);
       unsave(before);
       unsave(joining);
     }

@@ -9,7 +9,8 @@
 //
 // The tree is balanced by key hashes alone, so its shape depends only on which boundary keys exist.
 //
-// Each leaf also points to its changes in recent cuts (change_log.h).
+// Each leaf also points to its changes in recent cuts (change_log.h). If a walk finds too many,
+// they move to buckets (change_buckets.h).
 
 #include <cstddef>
 #include <cstdint>
@@ -20,6 +21,7 @@
 #include <vector>
 
 #include "core/range.h"
+#include "merkle/change_buckets.h"
 #include "merkle/change_log.h"
 #include "merkle/summary.h"
 
@@ -53,12 +55,17 @@ class LeafIndex {
   // ---- changes of the last cuts -----------------------------------------------------------------
   // Adds `delta` and remembers the change of its key.
   void add(const Summary& delta, const Change& change);
-  // Visits the changes of keys in `range` at offset `since` or later: leaf by leaf, within a leaf
-  // the latest first.
+  // Visits the changes of keys in `range` at offset `since` or later, in no particular order.
   void visit_changes(const core::Range& range, ChangeLog::Offset since,
                      const std::function<void(const Change&)>& visitor) const;
-  // The latest change in the leaf that holds `key`.
-  ChangeLog::Offset latest_beside(core::BytesView key) const;
+  // The same for one key. The visitor also gets the offset. It may clear changes, but not add any.
+  void visit_changes_of(core::BytesView key, ChangeLog::Offset since,
+                        const std::function<void(const Change&, ChangeLog::Offset)>& visitor);
+  // Visits the changes of the leaf that holds `key`, except those that have moved to buckets.
+  void visit_changes_beside(core::BytesView key, const std::function<void(const Change&)>& visitor);
+  // Takes cleared changes out of the chains that visit_changes_of(key) walks.
+  void shorten_chains_of(core::BytesView key);
+  void drop_empty_buckets() { buckets_.drop_empty(); }
   ChangeLog& changes() { return changes_; }
   const ChangeLog& changes() const { return changes_; }
 
@@ -100,6 +107,7 @@ class LeafIndex {
   std::size_t saved_ = 0;
   std::set<core::Bytes, std::less<>> outdated_;
   ChangeLog changes_;
+  ChangeBuckets buckets_{changes_};
   Summary total_;
   std::size_t leaves_ = 1;
   std::size_t key_bytes_ = 0;  // Heap memory of the `begin` keys of all subtrees.

@@ -51,7 +51,7 @@ bool Splits::split_by_changes(core::BytesView boundary) {
   if (flight_to(leaf.end) != flights_.end()) return false;
 
   std::map<core::BytesView, core::RecordHead> newest;
-  tree_.visit_changes(leaf, ChangeLog::nowhere, [&](const Change& change) {
+  tree_.visit_changes_beside(boundary, [&](const Change& change) {
     if (!change.added) return;
     auto& head = newest.try_emplace(change.key, *change.added).first->second;
     head = std::max(head, *change.added);

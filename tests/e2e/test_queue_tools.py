@@ -122,7 +122,7 @@ def past(a, folder):
         run(a, "RPUSH old a b", *[("RPUSH", "new", *range(5000))] * 4)
         before = next_second()
         run(a, "RENAME new old")
-        # On a busy machine the RENAME can stall the node for so long that it records an outage (KI-322).
+        # On a busy machine the RENAME can take so long that the node records an outage.
         says(a, f"undo old --since {before} --until {next_second()} --stale --yes --timeout {stretched(20)}s")
         equal(run(a, "LRANGE old 0 5"), [b"a", b"b"])
 

@@ -145,9 +145,8 @@ TEST_CASE("the changes of removed keys leave their chain, so that no removal wal
     set.settling.on_removed(name(i), head_at(9'000));
   }
   std::vector<core::Bytes> walked;
-  set.tree.changes().visit_chain(
-      set.tree.latest_beside(key), ChangeLog::nowhere,
-      [&](const Change& change, auto) { walked.emplace_back(change.key); });
+  set.tree.visit_changes_beside(key,
+                                [&](const Change& change) { walked.emplace_back(change.key); });
   CHECK(walked == std::vector{name(99), name(0)});
   CHECK(set.at(8) == Summary{});
   CHECK(set.at(9) == summary_of(head_at(9'000), name(0)));
@@ -280,7 +279,7 @@ TEST_CASE("a version that already left the tree leaves the cuts at the end of th
   CHECK(set.at(8) == summary_of(head_at(8'000)));
 }
 
-TEST_CASE("old cuts are dropped if removals would search a long chain again and again") {
+TEST_CASE("removals cost no old cuts, however many changes their leaf has") {
   std::size_t ended = 0;
   SUBCASE("a short chain") { ended = 100; }
   SUBCASE("a long chain") { ended = 5'000; }
@@ -298,7 +297,8 @@ TEST_CASE("old cuts are dropped if removals would search a long chain again and 
       sums.settling.on_removed(name(number), head);
     }
   }
-  CHECK(sums.settling.oldest_cut() == (ended > 100 ? core::cut_of(head.stamp.hlc) : core::Cut{3}));
+  CHECK(sums.settling.oldest_cut() == core::Cut{3});
+  CHECK(sums.at(7) == Summary{});
   Summary left;
   for (std::size_t number = 0; number < ended; ++number) left += summary_of(head, name(number));
   CHECK(sums.at(10) == left);
