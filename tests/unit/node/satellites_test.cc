@@ -878,6 +878,53 @@ TEST_CASE_FIXTURE(Fleet,
   CHECK_FALSE(awaits());
 }
 
+TEST_CASE_FIXTURE(Fleet, "a satellite with a lead refuses the mirrored keys that it would hide") {
+  const auto set_until = [this](const std::string& name, core::Duration ttl) {
+    const auto key = core::encode_key(name);
+    a.call({key}, true, [key, expiry_ms = in(a, ttl)](RecordAccess& records) {
+      records.put(key, "v", expiry_ms);
+      return "OK";
+    });
+  };
+  a.set("p:lasting", "v");
+  set_until("p:short", 1s);
+  set_until("p:string", 8min);
+  set_until("p:long", 1h);
+  add(a, "p:set", "x");
+  change(a, "p:set", [this](Collection& set) { set.amend(in(a, 8min)); });
+  change(a, "p:hash", [this](Collection& hash) {
+    hash.put(Type::hash, {"lasting", "v"});
+    hash.put(Type::hash, {"f", "v"});
+  });
+  change(a, "p:hash", [this](Collection& hash) { hash.amend_field("f", in(a, 8min)); });
+  wait(5s);
+  catch_up_with(a);
+  disconnect();
+
+  shop.now.wall.ms += core::ms_of(9min);
+  wait(1s);
+  change(shop, "session", [](Collection& set) { set.put(Type::set, {.name = "x"}); }, local);
+  shop.now.wall.ms -= core::ms_of(9min);
+  shop.deliver(WallClockChecked{.is_synchronised = true});
+  SUBCASE("offline") {}
+  SUBCASE("linked") { connect(a); }
+  wait(5s);
+  const auto read = [this](const std::string& name) {
+    const auto key = core::encode_key(name);
+    return run(shop, key, false, [](Collection&) { return "OK"; });
+  };
+  CHECK(answer(shop.get("p:string")).starts_with("refused"));
+  CHECK(read("p:set").starts_with("refused"));
+  CHECK(read("p:hash").starts_with("refused"));
+  CHECK(answer(shop.get("p:lasting")) == "v");
+  CHECK(answer(shop.get("p:long")) == "v");
+  CHECK(answer(shop.get("p:short")) == "(none)");
+
+  wait(13min, 1s);
+  CHECK(answer(shop.get("p:string")) == "(none)");
+  CHECK(members_of(shop, "p:set") == "");
+}
+
 TEST_CASE_FIXTURE(Fleet, "AWAIT waits for the first download, and then for one poll at most") {
   const auto is_complete = [this] {
     shop.deliver(LocalAwait{shop.make_reply_to(++shop.tickets), core::range_of_prefix("p:")});
