@@ -49,6 +49,7 @@ const char* reason_of(Refusal refusal) {
     case Refusal::overloaded:
     case Refusal::out_of_scope:
     case Refusal::not_uploadable:
+    case Refusal::expired_early:
       break;  // These refuse single calls, not all writes.
   }
   return "overloaded";

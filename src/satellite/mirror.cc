@@ -89,6 +89,7 @@ void Mirror::on_reply(LinkId id, Reply reply) {
   if (reply.watermarks) link.watermarks = reply.watermarks;
   if (!link.watermarks) return drop_link(LinkProblem::protocol);
   callbacks_.on_time(reply.hlc, *link.watermarks);
+  storage_.upstream_time = reply.hlc;
   reported_.clock_ahead_ms = clock_.hlc().signed_ms() - reply.hlc.signed_ms();
   if (const auto problem = on_watermarks(link, *link.watermarks); problem != LinkProblem::none)
     return drop_link(problem);

@@ -207,9 +207,17 @@ void SatelliteBook::read_changes() {
     if (std::exchange(key->second.has_writes, false)) written.insert(base);
   }
   is_reading_ = true;
-  read_keys(host_, keys, [this, written](KeyReadings readings) {
+  read_keys(host_, keys, [this, keys, written](KeyReadings readings) {
     is_reading_ = false;
     follow_scope();
+    // After a refusal, as during a lead, the next reading cannot be compared with the last one.
+    for (const auto& base : keys) {
+      const auto key = keys_.find(base);
+      if (key == keys_.end() || readings.contains(base)) continue;
+      key->second.reading.reset();
+      key->second.suspects.clear();
+      key->second.lasting.clear();
+    }
     for (auto& [base, reading] : readings) judge(base, std::move(reading), written.contains(base));
     if (!readings.empty()) read_changes();
   });

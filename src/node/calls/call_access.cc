@@ -6,6 +6,7 @@
 #include "core/assert.h"
 #include "core/siblings.h"
 #include "node/calls/key_listings.h"
+#include "stability/limits.h"
 
 namespace starling::node {
 namespace {
@@ -27,6 +28,13 @@ KeyState state_with_siblings(replica::Collection& collection) {
   return state;
 }
 
+// The members may have a lead of their own, so the date is only a lower bound for their time.
+std::optional<std::uint64_t> members_time_if_apart(stability::NodeTime ours, core::Hlc upstream) {
+  const auto members_ms = std::max(ours.date_ms, upstream.signed_ms());
+  if (ours.ms - members_ms <= stability::limits::clock_in_step_ms) return std::nullopt;
+  return static_cast<std::uint64_t>(members_ms);
+}
+
 }
 
 void CallAccess::begin(const LocalCall& call, const AttemptTerms& terms) {
@@ -38,6 +46,8 @@ void CallAccess::begin(const LocalCall& call, const AttemptTerms& terms) {
   added_.clear();
   added_bytes_ = 0;
   made_.reset();
+  if (storage_.options.is_satellite)
+    members_ms_ = members_time_if_apart(node_time(), storage_.upstream_time);
   if (split_call_.is_idle()) return;
   for (const auto& key : call.keys) check_lock(key);
 }
@@ -55,6 +65,7 @@ void CallAccess::split(core::FunctionRef<SplitPlan()> make_plan) {
 }
 
 bool CallAccess::runs_once() const {
+  if (members_ms_) return false;  // A call that check_lead() refuses runs twice.
   if (!runs_once_) {
     runs_once_ = !call_->may_run_again &&
                  std::ranges::all_of(call_->keys, [this](auto& key) { return is_plain(key); });
@@ -93,6 +104,26 @@ std::optional<KeyPage> CallAccess::list_keys(const KeyQuery& query) {
   return page;
 }
 
+bool CallAccess::is_mirrored(core::BytesView key) const {
+  return core::space_of(key) < core::databases && !storage_.own_keys.contains(key);
+}
+
+void CallAccess::check_lead(core::BytesView key, const core::RecordHead& head) {
+  if (head.is_live(*members_ms_) && !head.is_live(now_ms()) && is_mirrored(key))
+    transaction_.refuse(Refusal::expired_early);
+}
+
+void CallAccess::check_lead(const Collection& whole) {
+  const auto& open = whole.open_key();
+  if (!is_mirrored(open.key())) return;
+  if (open.entry().hidden_since_ms > *members_ms_) transaction_.refuse(Refusal::expired_early);
+  // Fields that have expired are counted until they are reaped.
+  const auto& counts = open.entry().counts;
+  const bool may_have_expired = counts.expiring > 0 && counts.first_expiry_ms <= now_ms();
+  if (may_have_expired && counts.last_expiry_ms > *members_ms_)
+    transaction_.refuse(Refusal::expired_early);
+}
+
 const core::Record* CallAccess::base_of(core::BytesView key, Want want) {
   check_lock(key);
   const auto* const stored = transaction_.read(key, want);
@@ -119,6 +150,7 @@ const core::Record* CallAccess::string_of(core::BytesView key, Want want) {
     if (const auto writes = concurrent_writes(key, want); !writes.empty()) {
       for (const auto* write : writes) {
         spend(write->value.size() / replica::limits::bytes_per_work);
+        if (members_ms_) check_lead(key, write->head);
       }
       made_ = rules.read(*rule, core::survivors(writes), now_ms(), want == Want::values);
       return made_ ? &*made_ : nullptr;
@@ -126,6 +158,7 @@ const core::Record* CallAccess::string_of(core::BytesView key, Want want) {
   }
   // Without a rule the newest write wins. If it was a delete, it may have been purged.
   const auto* const base = base_of(key, want);
+  if (members_ms_ && base != nullptr) check_lead(key, base->head);
   return base != nullptr && base->head.is_live(now_ms()) ? base : nullptr;
 }
 

@@ -79,7 +79,9 @@ class CallAccess final : public RecordAccess {
 
   Collection& collection(core::BytesView key) override {
     check_lock(key);
-    return transaction_.collection(key);
+    auto& whole = transaction_.collection(key);
+    if (members_ms_) check_lead(whole);
+    return whole;
   }
 
   std::optional<KeyPage> list_keys(const KeyQuery& query) override;
@@ -104,6 +106,11 @@ class CallAccess final : public RecordAccess {
     is_locked_out_ = true;
     transaction_.note_miss(key);
   }
+  // These two require `members_ms_`. They refuse the call if it reads a mirrored key of which the
+  // members may still serve something that has expired here. An application would believe a nil.
+  void check_lead(core::BytesView key, const core::RecordHead& head);
+  void check_lead(const Collection& whole);
+  bool is_mirrored(core::BytesView key) const;
   const core::Record* base_of(core::BytesView key, ports::Want want);
   // The string without its shares.
   const core::Record* string_of(core::BytesView key, ports::Want want);
@@ -120,6 +127,8 @@ class CallAccess final : public RecordAccess {
   PopGrace& pop_grace_;
   const LocalCall* call_ = nullptr;
   AttemptTerms terms_;
+  // On a satellite whose node time is too far ahead of it: the time that the members have reached.
+  std::optional<std::uint64_t> members_ms_;
   core::Duration time_{};
   std::uint64_t rule_changes_ = 0;
   bool keeps_answer_ = false;

@@ -30,6 +30,7 @@ enum class Refusal : std::uint8_t {
   forgotten,          // It has handed over at its last shutdown, and was forgotten afterwards.
   out_of_scope,       // This node is a satellite, and the key is not one of its own.
   not_uploadable,     // The key is under a write prefix, but the write would not fit into a row.
+  expired_early,      // Only this satellite's lead has ended the mirrored key, or a part of it.
 };
 
 enum class Lifecycle : std::uint8_t { starting, serving, renewing, stopping };

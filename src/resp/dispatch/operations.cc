@@ -97,6 +97,9 @@ std::string text_of(const node::Refused& refused) {
       return "READONLY this node has left the cluster; write to a member";
     case node::Refusal::out_of_scope:
       return "NOPERM this satellite cannot write that key; starling status shows its scope";
+    case node::Refusal::expired_early:
+      return "ERR this satellite's time is ahead, so the key has expired too early here; see "
+             "starling doctor";
     case node::Refusal::not_uploadable:
       return "ERR this satellite could not upload that: a write prefix takes no lists, streams or "
              "field TTLs, keys of up to 256 bytes, and values of up to 1 MiB";
