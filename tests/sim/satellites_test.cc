@@ -198,6 +198,38 @@ TEST_CASE("a purged delete arrives although the members are idle after one has r
   CHECK(chain.becomes_equal_to(0, 5min));
 }
 
+TEST_CASE("a write that only an absent member had returns with it, and then survives failovers") {
+  Chain chain{3, true, 1min};
+  auto& fleet = chain.fleet;
+  const auto has_write = [&] { return chain.count_of("new") == 1; };
+  const auto fail_over = [&] {
+    chain.shop->cut_link();
+    fleet.run_for(3s);
+  };
+  chain.set_prices(0, 0, 10, "old");
+  REQUIRE(chain.becomes_equal_to(0));
+  fleet.run_for(10s);
+  fleet.split(2);
+  chain.set_prices(2, 0, 1, "new");
+  for (int link = 0; link < 6 && !has_write(); ++link) fail_over();
+  REQUIRE(has_write());
+
+  // The satellite follows the remaining members: KI-506.
+  fail_over();
+  chain.erase_price(3);
+  REQUIRE(fleet.run_until([&] { return fleet.host(0).everything().records.size() == 9; }, 10min));
+  REQUIRE(fleet.run_until([&] { return !has_write(); }, 10min));
+
+  fleet.split(0);
+  fleet.run_for(30s);
+  fleet.rejoin(2, 0);
+  REQUIRE(fleet.run_until(has_write, 5min));
+  for (int link = 0; link < 20; ++link) {
+    fail_over();
+    REQUIRE(has_write());
+  }
+}
+
 TEST_CASE("a satellite follows a restored office back in time") {
   Chain chain{1, true};
   auto& fleet = chain.fleet;

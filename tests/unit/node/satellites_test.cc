@@ -13,8 +13,10 @@
 #include <vector>
 
 #include "crdt/stub.h"
+#include "introductions.h"
 #include "replica/write/stream.h"
 #include "satellite/limits.h"
+#include "satellite/saved_state.h"
 #include "satellite_fleet.h"
 
 namespace starling::node::with_satellite {
@@ -342,6 +344,24 @@ TEST_CASE_FIXTURE(Fleet, "after a join, a satellite removes the records that wer
   a.del("p:other");
   wait(until_purged, 1s);
   CHECK(holds_the_same_records());
+}
+
+// Otherwise a member that has missed the join could make it remove what the joiner has brought.
+TEST_CASE_FIXTURE(Fleet, "a satellite saves a join before it stores any later change") {
+  const auto saved_join = [this] {
+    return satellite::SavedState::decode(shop.store.meta.at(ports::Meta::satellite)).latest_join;
+  };
+  a.set("p:1", "v");
+  wait(until_purged, 1s);
+  catch_up_with(a);
+  const auto before = saved_join();
+  partition();
+  testing::hear(a, testing::introduction(3, {{testing::entry(3)}}));
+  wait(3s);
+  a.set("p:2", "v");
+  wait(3s);
+  REQUIRE(answer(shop.get("p:2")) == "v");
+  CHECK(saved_join() > before);
 }
 
 TEST_CASE_FIXTURE(Fleet, "a field stays while the upstream fetches a value that it had dropped") {
