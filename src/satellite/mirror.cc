@@ -111,6 +111,8 @@ LinkProblem Mirror::on_watermarks(Link& link, const Watermarks& watermarks) {
   remember(state_.horizon, watermarks.horizon);
   const auto known_join = state_.latest_join;
   remember(state_.latest_join, watermarks.latest_join);
+  // It must be as durable as the records of this reply, which the joiner may have brought.
+  if (state_.latest_join > known_join) save();
   // Dead records that the members have purged could hide what a returning host brings.
   if (state_.latest_join > known_join && !state_.loaded.empty())
     link.download.findings.keep(state_.latest_join);

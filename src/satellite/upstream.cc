@@ -421,13 +421,15 @@ void Upstream::send(LinkId id, Link& link, const Watermarks& watermarks, Reply::
   // The watermarks are a sixth of an idle link's traffic.
   const bool is_due = !link.watermarks_sent_at || watermarks.horizon != link.sent.horizon ||
                       now >= *link.watermarks_sent_at + limits::watermarks_pause;
+  // The records may be a joiner's. A member that has missed the join would call them deleted.
+  const bool has_new_join = watermarks.latest_join != link.sent.latest_join;
   const bool has_other_date = watermarks.epoch_ms != link.sent.epoch_ms ||
                               watermarks.lead_ms > std::uint64_t{core::limits::clock_close_ms};
   Reply reply{.hlc = clock_.hlc(), .body = std::move(body)};
   // These two tell which records are absent, and the watermarks tell why.
   const bool shows_absence =
       std::holds_alternative<Fetched>(reply.body) || std::holds_alternative<Matched>(reply.body);
-  if (is_due || has_other_date || shows_absence) {
+  if (is_due || has_new_join || has_other_date || shows_absence) {
     reply.watermarks = link.sent = watermarks;
     link.watermarks_sent_at = now;
   }
