@@ -421,6 +421,26 @@ TEST_CASE_FIXTURE(Fleet, "a key that was lost with a member goes when the upstre
   CHECK((answer(shop.get("p:lost")) == "(none)") == has_rule);
 }
 
+TEST_CASE_FIXTURE(Fleet, "a satellite warns when it takes back a write, but not for a delete") {
+  a.set("p:1", "old");
+  a.set("p:deleted", "v");
+  catch_up_with(a);
+  lose_log();
+  a.del("p:deleted");
+  wait(until_purged, 1s);
+  partition();
+  a.set("p:1", "new");
+  catch_up_with(a);
+  catch_up_with(b);
+  REQUIRE(answer(shop.get("p:deleted")) == "(none)");
+  CHECK_FALSE(shop.has_noticed("has taken back"));
+
+  lose_a();
+  wait(until_purged);
+  REQUIRE(answer(shop.get("p:1")) == "old");
+  CHECK(shop.has_noticed("has taken back"));
+}
+
 TEST_CASE_FIXTURE(Fleet, "a busy counter follows the members if a reset was lost with one") {
   const bool has_rule = with_and_without(Guard::shares_replaced);
   increment(b, "p:stock", -100);
