@@ -24,6 +24,7 @@ struct Findings {
   Shortfall shortfall = Shortfall::none;
   std::uint64_t stored = 0;
   std::uint64_t removed = 0;
+  bool has_taken_back = false;  // No delete or expiry explains some of the removals.
 
   void keep(core::Hlc made) { kept_up_to = std::max(kept_up_to, made); }
 };

@@ -220,6 +220,7 @@ void Intake::remove_pinned() {
       keep(removal.key, removal.ours);
     } else if (is_unchanged) {
       leaving.emplace_back(removal.key, storage_.may_be_visible(removal.key));
+      download_.findings.has_taken_back |= is_taken_back(removal);
     }
     std::ranges::move(removal.instead, std::back_inserter(to_merge_));
   }
@@ -246,6 +247,15 @@ bool Intake::must_keep(const Removal& removal) const {
   if (their_base > our_base) return is_sibling || is_ended_by(their_base->stamp, key, ours);
   // Our base record has made it a sibling. The upstream may still hold it as its base record.
   return is_sibling && our_base != their_base && our_base->made().hlc > removable_up_to;
+}
+
+// Whether the members have lost the write, or have removed the only one of them that had it.
+bool Intake::is_taken_back(const Removal& removal) const {
+  const auto made = removal.ours.made();
+  const auto theirs = std::ranges::find(removal.instead, removal.key, &ports::KeyedRecord::key);
+  if (theirs != removal.instead.end()) return theirs->record.head.made() < made;
+  // An element or sibling may have ended with its key, and an older record may have been purged.
+  return core::space_of(removal.key) < core::databases && made.hlc > download_.horizon;
 }
 
 void Intake::keep(const core::Bytes& key, const core::RecordHead& ours) {

@@ -71,6 +71,7 @@ class Intake {
   void remove();
   void remove_pinned();
   bool must_keep(const Removal& removal) const;
+  bool is_taken_back(const Removal& removal) const;
   void keep(const core::Bytes& key, const core::RecordHead& ours);
   void fall_short(Shortfall shortfall);
   void compare_held();

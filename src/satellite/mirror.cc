@@ -380,6 +380,10 @@ void Mirror::take_findings(Link& link) {
   if (found.shortfall == Shortfall::disk_full) was_disk_low_ = storage_.disk.is_low_on_space();
   reported_.records_stored += found.stored;
   reported_.records_removed += found.removed;
+  if (!found.has_taken_back) return;
+  storage_.notice(core::Severity::warning, "satellites",
+                  "this satellite has taken back writes that the members lack; if a member was "
+                  "removed as absent, they return with it");
 }
 
 // ---- diffs --------------------------------------------------------------------------------------
