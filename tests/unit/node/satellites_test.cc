@@ -441,6 +441,26 @@ TEST_CASE_FIXTURE(Fleet, "a satellite warns when it takes back a write, but not 
   CHECK(shop.has_noticed("has taken back"));
 }
 
+TEST_CASE_FIXTURE(Fleet, "a satellite does not warn when it removes a key that has expired") {
+  const auto key = core::encode_key("p:1");
+  a.call({key}, true, [key, expiry_ms = in(a, 10s)](RecordAccess& records) {
+    records.put(key, "v", expiry_ms);
+    return "OK";
+  });
+  catch_up_with(a);
+  lose_log();
+  wait(until_purged, 1s);
+  REQUIRE(shop.store.records.contains(key));
+  // Under a max_ttl, the members remove records that their horizon has not reached.
+  change_reply = [](satellite::Reply& reply) {
+    if (reply.watermarks) reply.watermarks->horizon = {};
+  };
+  catch_up_with(a);
+  wait(1s);
+  REQUIRE_FALSE(shop.store.records.contains(key));
+  CHECK_FALSE(shop.has_noticed("has taken back"));
+}
+
 TEST_CASE_FIXTURE(Fleet, "a busy counter follows the members if a reset was lost with one") {
   const bool has_rule = with_and_without(Guard::shares_replaced);
   increment(b, "p:stock", -100);
@@ -932,13 +952,17 @@ TEST_CASE_FIXTURE(Fleet, "a satellite with a lead refuses the mirrored keys that
   set_until("p:long", 1h);
   add(a, "p:set", "x");
   change(a, "p:set", [this](Collection& set) { set.amend(in(a, 8min)); });
-  change(a, "p:hash", [this](Collection& hash) {
+  change(a, "p:hash", [](Collection& hash) {
     hash.put(Type::hash, {"lasting", "v"});
     hash.put(Type::hash, {"f", "v"});
   });
   change(a, "p:hash", [this](Collection& hash) { hash.amend_field("f", in(a, 8min)); });
+  change(a, "p:renewed", [](Collection& hash) { hash.put(Type::hash, {"f", "v"}); });
+  change(a, "p:renewed", [this](Collection& hash) { hash.amend_field("f", in(a, 8min)); });
   wait(5s);
   catch_up_with(a);
+  change(a, "p:renewed", [this](Collection& hash) { hash.amend_field("f", in(a, 1h)); });
+  wait(3s);
   disconnect();
 
   shop.now.wall.ms += core::ms_of(9min);
@@ -956,6 +980,7 @@ TEST_CASE_FIXTURE(Fleet, "a satellite with a lead refuses the mirrored keys that
   CHECK(answer(shop.get("p:string")).starts_with("refused"));
   CHECK(read("p:set").starts_with("refused"));
   CHECK(read("p:hash").starts_with("refused"));
+  CHECK(read("p:renewed") == "OK");
   CHECK(answer(shop.get("p:lasting")) == "v");
   CHECK(answer(shop.get("p:long")) == "v");
   CHECK(answer(shop.get("p:short")) == "(none)");
