@@ -253,7 +253,14 @@ bool Intake::must_keep(const Removal& removal) const {
 bool Intake::is_taken_back(const Removal& removal) const {
   const auto made = removal.ours.made();
   const auto theirs = std::ranges::find(removal.instead, removal.key, &ports::KeyedRecord::key);
-  if (theirs != removal.instead.end()) return theirs->record.head.made() < made;
+  // Under a max_ttl, the members remove dead records that their horizon has not reached.
+  const auto now_ms = download_.conversation.host.now_ms();
+  const bool is_live = removal.ours.is_live(now_ms);
+  if (theirs != removal.instead.end()) {
+    const auto& head = theirs->record.head;
+    return head.made() < made && (is_live || head.is_live(now_ms));
+  }
+  if (!is_live) return false;
   // An element or sibling may have ended with its key, and an older record may have been purged.
   return core::space_of(removal.key) < core::databases && made.hlc > download_.horizon;
 }
