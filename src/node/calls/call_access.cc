@@ -5,6 +5,7 @@
 
 #include "core/assert.h"
 #include "core/siblings.h"
+#include "crdt/element.h"
 #include "node/calls/key_listings.h"
 #include "stability/limits.h"
 
@@ -119,8 +120,12 @@ void CallAccess::check_lead(const Collection& whole) {
   if (open.entry().hidden_since_ms > *members_ms_) transaction_.refuse(Refusal::expired_early);
   // Fields that have expired are counted until they are reaped.
   const auto& counts = open.entry().counts;
-  const bool may_have_expired = counts.expiring > 0 && counts.first_expiry_ms <= now_ms();
-  if (may_have_expired && counts.last_expiry_ms > *members_ms_)
+  if (counts.expiring == 0 || now_ms() < counts.first_expiry_ms) return;
+  // That is only a lower bound, which stays when a TTL is renewed.
+  const auto index = open.begin_of_index(core::Kind::field);
+  const core::Range within_lead{crdt::index_key(index, *members_ms_ + 1),
+                                crdt::index_key(index, now_ms() + 1)};
+  if (!transaction_.first_key(within_lead, core::Direction::forwards).empty())
     transaction_.refuse(Refusal::expired_early);
 }
 
