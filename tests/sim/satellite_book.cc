@@ -76,8 +76,8 @@ std::string KeyReading::text() const {
   return text;
 }
 
-void read_keys(Host& host, const std::set<core::Bytes>& keys,
-               std::function<void(KeyReadings)> done) {
+void read_keys(Host& host, const std::set<core::Bytes>& keys, std::function<void(KeyReadings)> done,
+               const std::function<void(const core::Bytes&)>& on_expired_early) {
   if (keys.empty()) return done({});
   struct Progress {
     std::size_t calls_left;
@@ -93,8 +93,11 @@ void read_keys(Host& host, const std::set<core::Bytes>& keys,
       progress->readings[key] = reading_of(records, key);
       return core::Bytes{};
     };
-    call.reply_to.answer = [progress, key](const node::LocalReply& reply) {
-      if (std::holds_alternative<node::Refused>(reply)) progress->readings.erase(key);
+    call.reply_to.answer = [progress, key, on_expired_early](const node::LocalReply& reply) {
+      if (const auto* const refused = std::get_if<node::Refused>(&reply)) {
+        progress->readings.erase(key);
+        if (refused->why == node::Refusal::expired_early && on_expired_early) on_expired_early(key);
+      }
       if (--progress->calls_left == 0) progress->done(std::move(progress->readings));
     };
     host.deliver(std::move(call));
@@ -207,20 +210,21 @@ void SatelliteBook::read_changes() {
     if (std::exchange(key->second.has_writes, false)) written.insert(base);
   }
   is_reading_ = true;
-  read_keys(host_, keys, [this, keys, written](KeyReadings readings) {
+  const auto judge_all = [this, written](KeyReadings readings) {
     is_reading_ = false;
     follow_scope();
-    // After a refusal, as during a lead, the next reading cannot be compared with the last one.
-    for (const auto& base : keys) {
-      const auto key = keys_.find(base);
-      if (key == keys_.end() || readings.contains(base)) continue;
-      key->second.reading.reset();
-      key->second.suspects.clear();
-      key->second.lasting.clear();
-    }
     for (auto& [base, reading] : readings) judge(base, std::move(reading), written.contains(base));
     if (!readings.empty()) read_changes();
-  });
+  };
+  // The key may change many times during a lead, so its next reading starts afresh.
+  const auto forget_reading = [this](const core::Bytes& base) {
+    const auto found = keys_.find(base);
+    if (found == keys_.end()) return;
+    found->second.reading.reset();
+    found->second.suspects.clear();
+    found->second.lasting.clear();
+  };
+  read_keys(host_, keys, judge_all, forget_reading);
 }
 
 void SatelliteBook::judge(const core::Bytes& base, KeyReading reading, bool had_writes) {

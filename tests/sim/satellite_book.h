@@ -33,8 +33,8 @@ node::LocalCall write_call(
     node::OnReply answer = [](const node::LocalReply&) {});
 KeyReading reading_of(node::RecordAccess& records, const core::Bytes& key);
 // `done` gets the keys whose calls were not refused. It never runs if the process ends first.
-void read_keys(Host& host, const std::set<core::Bytes>& keys,
-               std::function<void(KeyReadings)> done);
+void read_keys(Host& host, const std::set<core::Bytes>& keys, std::function<void(KeyReadings)> done,
+               const std::function<void(const core::Bytes&)>& on_expired_early = nullptr);
 
 // The records that the host has within the scope.
 Contents records_in_scope(Host& host, const satellite::Scope& scope);
