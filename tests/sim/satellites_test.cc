@@ -103,12 +103,13 @@ class Chain {
   }
 
   std::string broken;
+  std::string story;
   const Reporter reporter{.violated =
                               [this](const Violation& one) {
                                 broken +=
                                     std::format("{}: {}\n", name_of(one.invariant), one.detail);
                               },
-                          .tell = [](const std::string&) {}};
+                          .tell = [this](const std::string& text) { story += text; }};
   Fleet fleet;
   std::optional<Satellite> shop;
 };
@@ -228,6 +229,36 @@ TEST_CASE("a write that only an absent member had returns with it, and then surv
     fail_over();
     REQUIRE(has_write());
   }
+}
+
+TEST_CASE("below the horizon, a satellite tells an absent member's unsent key from a deleted one") {
+  bool has_unsent_key = false;
+  SUBCASE("the members have deleted one of its keys") {}
+  SUBCASE("they have never received another") { has_unsent_key = true; }
+  Chain chain{3, true, 1min};
+  auto& fleet = chain.fleet;
+  auto& shop = *chain.shop;
+  chain.set_prices(2, 0, 10, "old");
+  fleet.run_for(20s);
+  REQUIRE(chain.becomes_equal_to(0));
+  if (has_unsent_key) {
+    fleet.split(2);
+    chain.set_prices(2, 10, 1, "new");
+    for (int link = 0; link < 6 && chain.count_of("new") == 0; ++link) {
+      shop.cut_link();
+      fleet.run_for(3s);
+    }
+    REQUIRE(chain.count_of("new") == 1);
+  }
+
+  shop.set_online(false);
+  fleet.lose_power(2);
+  fleet.run_for(10s);
+  chain.erase_price(3);
+  REQUIRE(fleet.run_until([&] { return fleet.host(0).everything().records.size() == 9; }, 10min));
+  shop.set_online(true);
+  REQUIRE(chain.becomes_equal_to(0, 5min));
+  CHECK(chain.story.contains("taken back") == has_unsent_key);
 }
 
 TEST_CASE("a satellite follows a restored office back in time") {

@@ -441,6 +441,21 @@ TEST_CASE_FIXTURE(Fleet, "a satellite warns when it takes back a write, but not 
   CHECK(shop.has_noticed("has taken back"));
 }
 
+TEST_CASE_FIXTURE(Fleet, "a satellite warns when it takes back an element") {
+  add(a, "p:set", "x");
+  wait(10s);
+  partition();
+  add(a, "p:set", "y");
+  catch_up_with(a);
+  catch_up_with(b);
+  REQUIRE(members_of(shop, "p:set") == "xy");
+
+  lose_a();
+  wait(until_purged);
+  REQUIRE(members_of(shop, "p:set") == "x");
+  CHECK(shop.has_noticed("has taken back"));
+}
+
 TEST_CASE_FIXTURE(Fleet, "a satellite does not warn when it removes a key that has expired") {
   const auto key = core::encode_key("p:1");
   a.call({key}, true, [key, expiry_ms = in(a, 10s)](RecordAccess& records) {
