@@ -137,6 +137,8 @@ struct Request {
 struct Fetch {
   # Asks for the present records of 1 to 512 keys. Answered by Fetched.
   keys @0 :List(Item);
+  writers @1 :List(UInt64);
+  # Of the satellite's own records under these keys. At most 1,024.
 }
 
 struct Poll {
@@ -283,6 +285,16 @@ struct Fetched {
   # For the elements and siblings among these keys: the base records, without their values.
   unreadable @3 :List(Item);
   # The record or its base record is corrupt.
+  formerWriters @4 :List(FormerWriter);
+  # Those of the Fetch's writers that are not members.
+}
+
+struct FormerWriter {
+  id @0 :UInt64;
+  received @1 :UInt64;
+  # The members have held all of its writes up to this hlc, or their successors.
+  newest @2 :UInt64;
+  # No member has stored a later value of it. Zero: unknown, and its writes cannot return.
 }
 
 struct Changed {

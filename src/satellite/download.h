@@ -24,7 +24,6 @@ struct Findings {
   Shortfall shortfall = Shortfall::none;
   std::uint64_t stored = 0;
   std::uint64_t removed = 0;
-  bool has_taken_back = false;  // No delete or expiry explains some of the removals.
 
   void keep(core::Hlc made) { kept_up_to = std::max(kept_up_to, made); }
 };
@@ -40,6 +39,8 @@ class Download {
     std::function<void(Request)> send;
     // The open batch removes this record. `was_visible`: clients may have been able to read it.
     std::function<void(const core::Bytes& key, bool was_visible)> on_removed;
+    // It removes a write that the members may never have had, or have lost.
+    std::function<void()> on_taken_back;
   };
 
   // The references must outlive this object.
@@ -59,6 +60,7 @@ class Download {
   // Returns false if no request is open, or the reply does not fit it.
   bool on_reply(Reply::Body body);
   void on_removed(const core::Bytes& key, bool was_visible);
+  void on_taken_back() { callbacks_.on_taken_back(); }
 
   replica::Replica& replica;
   const std::shared_ptr<const Scope> scope;

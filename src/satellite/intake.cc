@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <ranges>
+#include <set>
 #include <utility>
 
 #include "core/guards.h"
@@ -147,12 +148,16 @@ void Intake::fall_short(Shortfall shortfall) {
 
 void Intake::fetch() {
   Fetch request;
+  std::set<core::NodeId> writers;
   std::size_t bytes = 0;
   for (const auto& wanted : std::views::take(to_fetch_, limits::fetched_keys_max)) {
     request.keys.push_back(wanted.key);
+    if (wanted.ours) writers.insert({wanted.ours->stamp.origin, wanted.ours->made().origin});
     bytes += wanted.key.size();
     if (bytes >= limits::fetched_key_bytes_max) break;
   }
+  writers.erase(core::NodeId{});
+  request.writers.assign(writers.begin(), writers.end());
   is_waiting_ = true;
   const auto asked = request.keys.size();
   download_.ask<Fetched>(std::move(request), [this, asked](Fetched fetched) {
@@ -193,9 +198,20 @@ bool Intake::on_fetched(std::size_t asked, Fetched fetched) {
       if (!siblings.contains(at->first)) break;
       removal.instead.push_back({at->first, at->second});
     }
+    judge_by_writer(removal, fetched.former_writers);
     add(std::move(removal));
   }
   return true;
+}
+
+// See "Hosts that return" in stability/README.md.
+void Intake::judge_by_writer(Removal& removal, const std::vector<FormerWriter>& former) {
+  const auto& value = removal.ours.stamp;
+  const auto writer = std::ranges::find(former, value.origin, &FormerWriter::id);
+  if (writer != former.end() && value.hlc > writer->received) {
+    const bool is_unseen = writer->newest != core::Hlc{} && value.hlc > writer->newest;
+    removal.arrival = is_unseen ? Arrival::never : Arrival::unknown;
+  }
 }
 
 // ---- removing -----------------------------------------------------------------------------------
@@ -212,6 +228,7 @@ void Intake::remove() {
 void Intake::remove_pinned() {
   // The first removal changes the metadata of its key, so all decisions come first.
   std::vector<std::pair<core::Bytes, bool>> leaving;
+  bool takes_back = false;
   for (auto& removal : std::exchange(to_remove_, {})) {
     const auto& stored = storage_.records.pinned(removal.key);
     const bool is_unchanged =
@@ -220,7 +237,7 @@ void Intake::remove_pinned() {
       keep(removal.key, removal.ours);
     } else if (is_unchanged) {
       leaving.emplace_back(removal.key, storage_.may_be_visible(removal.key));
-      download_.findings.has_taken_back |= is_taken_back(removal);
+      takes_back |= is_taken_back(removal);
     }
     std::ranges::move(removal.instead, std::back_inserter(to_merge_));
   }
@@ -228,6 +245,7 @@ void Intake::remove_pinned() {
     storage_.discard(key);
     download_.on_removed(key, was_visible);
   }
+  if (takes_back) download_.on_taken_back();
   if (!to_merge_.empty()) return merge();
   storage_.outbox.after_written(lifetime_.guard([this] {
     is_waiting_ = false;
@@ -236,7 +254,7 @@ void Intake::remove_pinned() {
 }
 
 bool Intake::must_keep(const Removal& removal) const {
-  const auto& [key, ours, their_base, removable_up_to, instead] = removal;
+  const auto& [key, ours, their_base, removable_up_to, instead, arrival] = removal;
   if (!is_removable(ours, removable_up_to)) return true;
   if (is_guard(key) || !core::holds(core::Guard::removal_after_base)) return false;
   const auto& stored = storage_.records.pinned(core::key_for_users(key));
@@ -249,7 +267,7 @@ bool Intake::must_keep(const Removal& removal) const {
   return is_sibling && our_base != their_base && our_base->made().hlc > removable_up_to;
 }
 
-// Whether the members have lost the write, or have removed the only one of them that had it.
+// Whether the members may have lost the write, or have removed the only one of them that had it.
 bool Intake::is_taken_back(const Removal& removal) const {
   const auto made = removal.ours.made();
   const auto theirs = std::ranges::find(removal.instead, removal.key, &ports::KeyedRecord::key);
@@ -260,8 +278,14 @@ bool Intake::is_taken_back(const Removal& removal) const {
     const auto& head = theirs->record.head;
     return head.made() < made && (is_live || head.is_live(now_ms));
   }
-  if (!is_live) return false;
-  // An element or sibling may have ended with its key, and an older record may have been purged.
+  // Even a dead guard may have hidden elements, which now return.
+  if (removal.arrival == Arrival::never && is_guard(removal.key)) return true;
+  if (!is_live || removal.ours.is_retired()) return false;
+  const auto& base = removal.their_base;
+  if (base && is_ended_by(base->stamp, removal.key, removal.ours)) return false;
+  if (removal.arrival != Arrival::presumed) return storage_.may_be_visible(removal.key);
+  // An element or sibling may have expired or been replaced, and an older record may have been
+  // purged.
   return core::space_of(removal.key) < core::databases && made.hlc > download_.horizon;
 }
 

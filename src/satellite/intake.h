@@ -10,6 +10,7 @@
 // A record is *doubtful* if the upstream lacks it, or has an older version. A *guard* is a base
 // record or a TTL record. It can hide elements, so it must not leave before they do.
 
+#include <cstdint>
 #include <deque>
 #include <map>
 #include <memory>
@@ -55,18 +56,22 @@ class Intake {
     core::Bytes key;
     std::optional<core::RecordHead> ours;
   };
+  // Whether the members have ever had a value, as far as the roster entry of its writer tells.
+  enum class Arrival : std::uint8_t { presumed, unknown, never };
   struct Removal {
     core::Bytes key;
     core::RecordHead ours;
     std::optional<core::RecordHead> their_base;  // Of an element or sibling.
     core::Hlc removable_up_to;
     std::vector<ports::KeyedRecord> instead;  // Merged in either case.
+    Arrival arrival = Arrival::presumed;
   };
 
   void merge();
   void on_merged(const replica::Merger::Merged& merged);
   void fetch();
   bool on_fetched(std::size_t asked, Fetched fetched);
+  void judge_by_writer(Removal& removal, const std::vector<FormerWriter>& former);
   void add(Removal removal);
   void remove();
   void remove_pinned();

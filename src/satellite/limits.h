@@ -42,6 +42,8 @@ inline constexpr std::size_t bounds_max = 64;
 // Client calls on these keys wait until all of them have been read.
 inline constexpr std::size_t fetched_keys_max = 512;
 inline constexpr std::size_t fetched_key_bytes_max = 64 * 1024;
+// A record has one writer for its value, and one for its amendment.
+inline constexpr std::size_t fetched_writers_max = 2 * fetched_keys_max;
 // The records of Fetched and Changed, unless there is only one. 16 s at 64 kbit/s.
 inline constexpr std::size_t reply_record_bytes = 128 * 1024;
 // The largest encoded messages. A reply has at most one large value, and only an upload with a
@@ -69,6 +71,10 @@ inline constexpr auto repeat_pause_most = 3h;
 inline constexpr auto in_sync_for = 45s;
 // The age of the data survives a restart, but saving it more often would wear the disk.
 inline constexpr auto save_pause = 10min;
+// Writes are taken back in batches, and the log needs only one warning for them.
+inline constexpr auto take_back_notice_pause = 1min;
+// `doctor` reports them for this long, which spans a weekend.
+inline constexpr auto take_back_reported_for = 72h;
 
 // ---- uploads ------------------------------------------------------------------------------------
 // A satellite uploads at most this often, so that writes share their packets, unless it has a

@@ -44,7 +44,8 @@ using diff::Divide;
 using diff::Match;
 
 struct Fetch {
-  std::vector<core::Bytes> keys{};  // Encoded. Not empty.
+  std::vector<core::Bytes> keys{};      // Encoded. Not empty.
+  std::vector<core::NodeId> writers{};  // Of the satellite's own records under these keys.
   friend bool operator==(const Fetch&, const Fetch&) = default;
 };
 
@@ -81,6 +82,15 @@ struct Matched {
   friend bool operator==(const Matched&, const Matched&) = default;
 };
 
+// What the roster says about a writer that is not a member. See stability::MembershipInterval.
+struct FormerWriter {
+  core::NodeId id{};
+  core::Hlc received{};  // The members have held all of its writes up to here, or their successors.
+  // No member has stored a later value of it. Zero: unknown, and its writes cannot return.
+  core::Hlc newest{};
+  friend bool operator==(const FormerWriter&, const FormerWriter&) = default;
+};
+
 // Everything in it was read at one moment. A key that it answers but does not list is absent.
 struct Fetched {
   std::uint32_t keys = 0;  // It answers this many of the first keys; at least one.
@@ -88,7 +98,8 @@ struct Fetched {
   std::vector<ports::KeyedRecord> records{};
   // For the elements and siblings among these keys: the base records, without their values.
   std::vector<ports::KeyedRecord> bases{};
-  std::vector<core::Bytes> unreadable{};  // The record or its base record is corrupt.
+  std::vector<core::Bytes> unreadable{};       // The record or its base record is corrupt.
+  std::vector<FormerWriter> former_writers{};  // Among Fetch::writers.
   friend bool operator==(const Fetched&, const Fetched&) = default;
 };
 

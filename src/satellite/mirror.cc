@@ -47,13 +47,15 @@ Mirror::Mirror(replica::Replica& replica, const replica::Clock& clock, diff::Hos
 
 Mirror::Link::Link(Mirror& mirror, LinkId link_id)
     : id{link_id},
-      download{mirror.replica_,
-               mirror.host_,
-               mirror.state_.scope,
-               mirror.prng_.next(),
-               mirror.is_merging_,
-               Download::Callbacks{.send = std::bind_front(mirror.callbacks_.send, link_id),
-                                   .on_removed = std::bind_front(&Mirror::on_removed, &mirror)}} {}
+      download{
+          mirror.replica_,
+          mirror.host_,
+          mirror.state_.scope,
+          mirror.prng_.next(),
+          mirror.is_merging_,
+          Download::Callbacks{.send = std::bind_front(mirror.callbacks_.send, link_id),
+                              .on_removed = std::bind_front(&Mirror::on_removed, &mirror),
+                              .on_taken_back = std::bind_front(&Mirror::on_taken_back, &mirror)}} {}
 
 // ---- the link -----------------------------------------------------------------------------------
 
@@ -380,10 +382,6 @@ void Mirror::take_findings(Link& link) {
   if (found.shortfall == Shortfall::disk_full) was_disk_low_ = storage_.disk.is_low_on_space();
   reported_.records_stored += found.stored;
   reported_.records_removed += found.removed;
-  if (!found.has_taken_back) return;
-  storage_.notice(core::Severity::warning, "satellites",
-                  "this satellite has taken back writes that the members lack; if a member was "
-                  "removed as absent, they return with it");
 }
 
 // ---- diffs --------------------------------------------------------------------------------------
@@ -412,6 +410,15 @@ void Mirror::on_removed(const core::Bytes& key, bool was_visible) {
   if (!was_visible) return;
   has_open_removals_ |= state_.scope->reads(key);
   storage_.outbox.after_written([this, key] { callbacks_.on_dropped(key); });
+}
+
+void Mirror::on_taken_back() {
+  const auto last = age_of(std::exchange(state_.taken_back_at, clock_.hlc()));
+  save();
+  if (last && *last < limits::take_back_notice_pause) return;
+  storage_.notice(core::Severity::warning, "satellites",
+                  "this satellite has taken back writes that the members lack and may never have "
+                  "received; if a member was removed as absent, they return with it");
 }
 
 void Mirror::erase_keys(core::Bytes prefix) {
@@ -451,6 +458,12 @@ void Mirror::save() {
   has_unsaved_watermarks_ = false;
 }
 
+std::optional<core::Duration> Mirror::age_of(core::Hlc saved_at) const {
+  if (saved_at == core::Hlc{}) return std::nullopt;
+  const auto age_ms = clock_.hlc().signed_ms() - saved_at.signed_ms();
+  return std::chrono::milliseconds{std::max<std::int64_t>(age_ms, 0)};
+}
+
 MirrorStatus Mirror::status() const {
   using enum MirrorStatus::State;
   auto status = reported_;
@@ -463,10 +476,8 @@ MirrorStatus Mirror::status() const {
     std::ranges::remove_copy_if(state_.scope->read, std::back_inserter(status.loading),
                                 std::bind_front(&Mirror::has_loaded, this));
   }
-  if (state_.in_sync_at != core::Hlc{}) {
-    const auto age_ms = clock_.hlc().signed_ms() - state_.in_sync_at.signed_ms();
-    status.data_age = std::chrono::milliseconds{std::max<std::int64_t>(age_ms, 0)};
-  }
+  status.data_age = age_of(state_.in_sync_at);
+  status.taken_back_ago = age_of(state_.taken_back_at);
   if (!link_) return status;
   status.records_stored += link_->download.findings.stored;
   status.records_removed += link_->download.findings.removed;

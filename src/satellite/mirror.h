@@ -121,6 +121,7 @@ class Mirror {
   void take_findings(Link& link);
   void erase();
   void on_removed(const core::Bytes& key, bool was_visible);
+  void on_taken_back();
 
   Prefixes all_prefixes() const;
   bool has_loaded(core::BytesView user_prefix) const;
@@ -129,6 +130,7 @@ class Mirror {
   // The records that were lost here, or whose values are needed again, since the start.
   std::pair<std::uint64_t, core::Hlc> losses() const;
   void save();
+  std::optional<core::Duration> age_of(core::Hlc saved_at) const;  // None for zero.
 
   replica::Replica& replica_;
   replica::Storage& storage_ = replica_.storage;

@@ -23,6 +23,9 @@ core::Bytes SavedState::encode() const {
   append_texts(out, erasing);
   out += core::little_endian(own_databases.to_ullong());
   for (const auto hlc : {horizon, latest_join, in_sync_at}) out += core::little_endian(hlc.value);
+  // The rest is optional.
+  if (taken_back_at == core::Hlc{}) return out;
+  out += core::little_endian(taken_back_at.value);
   return out;
 }
 
@@ -44,7 +47,9 @@ SavedState SavedState::decode(core::BytesView bytes) {
                    .horizon = in.timestamp(),
                    .latest_join = in.timestamp(),
                    .in_sync_at = in.timestamp()};
-  return !in.is_truncated() && check(scope) ? state : SavedState{};
+  if (in.is_truncated() || !check(scope)) return {};
+  state.taken_back_at = in.timestamp();
+  return state;
 }
 
 }

@@ -20,7 +20,8 @@ struct SavedState {
   // The highest values that any upstream has reported: see Watermarks.
   core::Hlc horizon{};
   core::Hlc latest_join{};
-  core::Hlc in_sync_at{};  // Zero: never.
+  core::Hlc in_sync_at{};     // Zero: never.
+  core::Hlc taken_back_at{};  // See MirrorStatus::taken_back_ago. Zero: never.
 
   core::Bytes encode() const;
   // Empty or invalid bytes give a satellite that has never had a link. It keeps its records.

@@ -79,6 +79,8 @@ struct MirrorStatus {
   // The time since the data was last known to equal the upstream's. After a restart, it may be up
   // to limits::save_pause too long. None: that has never been known.
   std::optional<core::Duration> data_age{};
+  // The time since it last removed a write that the members may never have had. None: it never has.
+  std::optional<core::Duration> taken_back_ago{};
   LinkProblem problem = LinkProblem::none;  // Of the last link. A link that works resets it.
   Shortfall shortfall = Shortfall::none;
   // This node's time minus the upstream's, at the last reply of this process.

@@ -40,6 +40,21 @@ Reply::Body reply_of(diff::Body answer) {
   return matched;
 }
 
+std::vector<FormerWriter> former_among(const std::vector<core::NodeId>& writers,
+                                       const stability::MembershipHistory& history) {
+  std::vector<FormerWriter> former;
+  for (const auto id : writers) {
+    const auto* const known = history.find(id);
+    // An unknown writer may have joined at a site that was cut off.
+    const auto entry = known != nullptr ? *known : stability::never_heard_of({.id = id});
+    if (entry.is_member()) continue;
+    former.push_back({.id = id,
+                      .received = std::max(entry.until, entry.received),
+                      .newest = entry.may_have_unseen_writes() ? entry.newest : core::Hlc{}});
+  }
+  return former;
+}
+
 // A range within one leaf does not count, because nothing is visited for it.
 std::size_t failed_divisions_in(const Divided& divided, const merkle::Index& index) {
   std::size_t failed = 0;
@@ -284,8 +299,13 @@ void Upstream::serve_comparison(LinkId id, Request request) {
       queued_comparisons_.push_back(id);
     }
   };
-  if (auto* const fetch = std::get_if<Fetch>(&request))
-    return read_records(replica_, std::move(fetch->keys), done);
+  if (auto* const fetch = std::get_if<Fetch>(&request)) {
+    auto on_read = [this, done, writers = std::move(fetch->writers)](Fetched fetched) {
+      fetched.former_writers = former_among(writers, storage_.stability.membership_history());
+      done(std::move(fetched));
+    };
+    return read_records(replica_, std::move(fetch->keys), std::move(on_read));
+  }
   auto* const match = std::get_if<Match>(&request);
   auto question = match != nullptr ? diff::Body{std::move(*match)} : std::get<Divide>(request);
   diff::answer(host_, std::move(question), diff::Purpose::download,

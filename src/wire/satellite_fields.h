@@ -97,6 +97,7 @@ void fields(auto& pass, Is<SatelliteAnswer> auto& answer) {
 // ---- requests -----------------------------------------------------------------------------------
 
 inline constexpr AtMost fetched_keys{satellite::limits::fetched_keys_max, "keys"};
+inline constexpr AtMost fetched_writers{satellite::limits::fetched_writers_max, "writers"};
 inline constexpr AtMost polled_bounds{satellite::limits::bounds_max, "bounds"};
 
 void fields(auto& pass, Is<satellite::Request> auto& request) {
@@ -106,6 +107,7 @@ void fields(auto& pass, Is<satellite::Request> auto& request) {
 
 void fields(auto& pass, Is<satellite::Fetch> auto& fetch) {
   pass(FIELD(Keys), fetch.keys, fetched_keys, Each<Key>{});
+  pass.optional(FIELD(Writers), fetch.writers, fetched_writers);
 }
 
 void fields(auto& pass, Is<satellite::Poll> auto& poll) {
@@ -198,11 +200,18 @@ void fields(auto& pass, Is<satellite::Matched> auto& matched) {
   pass(FIELD(Lacking), matched.missing, AtMost{diff::limits::cells_max, "keys"});
 }
 
+void fields(auto& pass, Is<satellite::FormerWriter> auto& writer) {
+  pass(FIELD(Id), writer.id);
+  pass(FIELD(Received), writer.received);
+  pass(FIELD(Newest), writer.newest);
+}
+
 void fields(auto& pass, Is<satellite::Fetched> auto& fetched) {
   pass(FIELD(Keys), fetched.keys);
   pass(FIELD(Records), fetched.records, RecordList{});
   pass(FIELD(Bases), fetched.bases, RecordList{});
   pass(FIELD(Unreadable), fetched.unreadable, fetched_keys, Each<Key>{});
+  pass.optional(FIELD(FormerWriters), fetched.former_writers, fetched_writers);
 }
 
 void fields(auto& pass, Is<satellite::Changed> auto& changed) {

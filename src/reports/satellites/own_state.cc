@@ -240,6 +240,15 @@ Finding scope_finding(const MirrorStatus& mirror) {
                       mirror.is_erasing ? "; keys that have left it are being removed" : "")};
 }
 
+Finding take_back_finding(core::Duration ago) {
+  return {"removals", Level::warning,
+          fmt::format("{} ago, this satellite took back writes that the members lack and may never "
+                      "have received",
+                      node::span_text(core::ms_of(ago))),
+          "if a member was removed as absent, bring it back, and its writes return; otherwise "
+          "repeat them on a member. This warning ends after three days"};
+}
+
 // ---- uploads ------------------------------------------------------------------------------------
 
 struct UploadTrouble {
@@ -409,6 +418,9 @@ void add_mirror_findings(const node::Status& status, const ConnectionStatus& con
     findings.push_back(mirrored_data_finding(status, connection));
   }
   if (mirror.scope) findings.push_back(scope_finding(mirror));
+  if (const auto ago = mirror.taken_back_ago;
+      ago && *ago < satellite::limits::take_back_reported_for)
+    findings.push_back(take_back_finding(*ago));
   if (status.uploads && status.leave.state != node::LeaveState::removed)
     findings.push_back(
         uploads_finding(*status.uploads, mirror.state != MirrorStatus::State::offline));

@@ -19,8 +19,8 @@ api::SatelliteStatus satellite_status(const node::Status& status,
 // "in sync with office", or why the satellite is not.
 std::string sync_text(const node::Status& status, const satellite::ConnectionStatus& connection);
 
-// The topics "upstream", "data", "scope" and "uploads", and "pairs" if a write has asked for a
-// second host.
+// The topics "upstream", "data", "scope" and "uploads"; "removals" if writes were taken back; and
+// "pairs" if a write has asked for a second host.
 void add_mirror_findings(const node::Status& status, const satellite::ConnectionStatus& connection,
                          std::vector<api::Finding>& findings);
 

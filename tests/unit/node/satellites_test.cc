@@ -454,6 +454,9 @@ TEST_CASE_FIXTURE(Fleet, "a satellite warns when it takes back an element") {
   wait(until_purged);
   REQUIRE(members_of(shop, "p:set") == "x");
   CHECK(shop.has_noticed("has taken back"));
+  disconnect();
+  restart(shop, options_of_satellite(), shop.store);
+  CHECK(status().taken_back_ago.has_value());
 }
 
 TEST_CASE_FIXTURE(Fleet, "a satellite does not warn when it removes a key that has expired") {

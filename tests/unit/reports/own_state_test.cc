@@ -88,6 +88,15 @@ TEST_CASE("a satellite that cannot catch up fails within two minutes") {
   CHECK(about("data", from).level == Level::failure);
 }
 
+TEST_CASE("a satellite that has taken back writes warns for three days, also without a link") {
+  for (auto from : {in_sync(), offline(ConnectionFailure::Kind::unreachable)}) {
+    from.node.satellite->taken_back_ago = 71h;
+    CHECK(about("removals", from).level == Level::warning);
+    from.node.satellite->taken_back_ago = 73h;
+    CHECK(about("removals", from).topic.empty());
+  }
+}
+
 TEST_CASE("a download names the member that it waits for, before it asks for an operator") {
   auto from = in_sync();
   from.node.satellite->state = State::catching_up;
