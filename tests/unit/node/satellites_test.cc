@@ -364,6 +364,39 @@ TEST_CASE_FIXTURE(Fleet, "a satellite saves a join before it stores any later ch
   CHECK(saved_join() > before);
 }
 
+TEST_CASE_FIXTURE(Fleet, "a member that has missed a return does not take back what it brought") {
+  // A join counts from the admitting member's completeness, which the others may have passed.
+  const auto since = core::Hlc::from_ms(in(a, 0s));
+  a.set("p:1", "v");
+  wait(20s);
+  partition();
+  wait(5s);
+  auto brought = a.store.records.at(core::encode_key("p:1"));
+  brought.head.stamp.origin = {7};
+  change_reply = [&](satellite::Reply& reply) {
+    if (auto& marks = reply.watermarks)
+      marks->completeness = marks->removable_up_to = marks->latest_join = since;
+    auto* const changed = std::get_if<satellite::Changed>(&reply.body);
+    if (changed != nullptr) changed->records.push_back({core::encode_key("p:brought"), brought});
+  };
+  catch_up_with(a);
+  wait(1s);
+  REQUIRE(answer(shop.get("p:brought")) == "v");
+  change_reply = [](auto&) {};
+  disconnect();
+  SUBCASE("after a failover") {}
+  SUBCASE("after a restart") { restart(shop, options_of_satellite(), shop.store); }
+  catch_up_with(b);
+  CHECK(answer(shop.get("p:brought")) == "v");
+
+  // No member really has it, so it goes once they have compared their data.
+  link();
+  b.set("p:2", "v");
+  wait(until_purged);
+  CHECK(answer(shop.get("p:brought")) == "(none)");
+  CHECK(shop.has_noticed("has taken back"));
+}
+
 TEST_CASE_FIXTURE(Fleet, "a field stays while the upstream fetches a value that it had dropped") {
   bool restarts_meanwhile = false;
   const bool has_rule = with_and_without(Guard::placeholder_waits);
