@@ -69,6 +69,8 @@ class Download {
   // As of the last reply. Only up to `removable_up_to` may records be removed.
   core::Hlc horizon;
   core::Hlc removable_up_to;
+  // A write that can return with its host is taken back only if `removable_up_to` has got here.
+  core::Hlc take_back_from;
   bool replaces_shares = false;  // See Mirror::inherited_up_to_.
   Findings findings;
   // Some work has ended outside of a reply, so there is more to do in the next turn.

@@ -212,6 +212,17 @@ void Intake::judge_by_writer(Removal& removal, const std::vector<FormerWriter>& 
     const bool is_unseen = writer->newest != core::Hlc{} && value.hlc > writer->newest;
     removal.arrival = is_unseen ? Arrival::never : Arrival::unknown;
   }
+
+  // No member can have deleted a value that none has had, or the successor of one that they hold.
+  // So it does no harm to keep it while its host may have returned through another member.
+  const auto changer = std::ranges::find(former, removal.ours.made().origin, &FormerWriter::id);
+  const bool can_return = changer != former.end() && changer->newest != core::Hlc{};
+  const bool is_successor =
+      can_return && std::ranges::contains(removal.instead, removal.key, &ports::KeyedRecord::key);
+  if (removal.arrival != Arrival::never && !is_successor) return;
+  if (removal.removable_up_to >= download_.take_back_from) return;
+  removal.removable_up_to = {};
+  download_.findings.keep(download_.take_back_from);
 }
 
 // ---- removing -----------------------------------------------------------------------------------

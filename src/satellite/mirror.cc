@@ -125,7 +125,20 @@ LinkProblem Mirror::on_watermarks(Link& link, const Watermarks& watermarks) {
   link.download.removable_up_to = has_all_brought ? watermarks.removable_up_to : core::Hlc{};
   link.download.replaces_shares = link.download.removable_up_to >= inherited_up_to_ &&
                                   core::holds(core::Guard::shares_replaced);
+  follow_join(link, watermarks);
   return LinkProblem::none;
+}
+
+// A join counts from the completeness of the member that admits the host, so one that has missed
+// the join can be complete beyond it. But it cannot become complete beyond the failover without
+// comparing its data with that member.
+void Mirror::follow_join(Link& link, const Watermarks& watermarks) {
+  if (watermarks.completeness <= watermarks.latest_join) {
+    if (!std::exchange(state_.has_open_join, true)) save();
+  } else if (link.download.removable_up_to >= inherited_up_to_) {
+    if (std::exchange(state_.has_open_join, false)) save();
+  }
+  link.download.take_back_from = state_.has_open_join ? inherited_up_to_ : core::Hlc{};
 }
 
 // ---- the scope ----------------------------------------------------------------------------------

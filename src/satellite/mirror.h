@@ -109,6 +109,7 @@ class Mirror {
   LinkProblem problem_with(const Scope& scope) const;
   void adopt(std::shared_ptr<const Scope> scope);
   LinkProblem on_watermarks(Link& link, const Watermarks& watermarks);
+  void follow_join(Link& link, const Watermarks& watermarks);
 
   bool may_work() const;
   void advance(Link& link);

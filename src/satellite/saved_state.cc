@@ -24,8 +24,9 @@ core::Bytes SavedState::encode() const {
   out += core::little_endian(own_databases.to_ullong());
   for (const auto hlc : {horizon, latest_join, in_sync_at}) out += core::little_endian(hlc.value);
   // The rest is optional.
-  if (taken_back_at == core::Hlc{}) return out;
+  if (taken_back_at == core::Hlc{} && !has_open_join) return out;
   out += core::little_endian(taken_back_at.value);
+  core::append_little_endian(out, has_open_join ? 1U : 0U, 1);
   return out;
 }
 
@@ -49,6 +50,7 @@ SavedState SavedState::decode(core::BytesView bytes) {
                    .in_sync_at = in.timestamp()};
   if (in.is_truncated() || !check(scope)) return {};
   state.taken_back_at = in.timestamp();
+  state.has_open_join = in.number(1) != 0;
   return state;
 }
 

@@ -22,6 +22,8 @@ struct SavedState {
   core::Hlc latest_join{};
   core::Hlc in_sync_at{};     // Zero: never.
   core::Hlc taken_back_at{};  // See MirrorStatus::taken_back_ago. Zero: never.
+  // It may hold old records of a joiner that only some of the members know.
+  bool has_open_join = false;
 
   core::Bytes encode() const;
   // Empty or invalid bytes give a satellite that has never had a link. It keeps its records.
