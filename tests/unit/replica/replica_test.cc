@@ -3,8 +3,10 @@
 #include <doctest/doctest.h>
 
 #include <variant>
+#include <vector>
 
 #include "merkle/hash.h"
+#include "replica/state/stored_writes.h"
 #include "support/bare_replica.h"
 #include "support/fake_store.h"
 
@@ -145,6 +147,20 @@ TEST_CASE("a rumour is taken above the horizon, and only if its writer was a mem
   bare.replica.storage.stability.set_membership_history(std::move(membership_history));
   CHECK(bare.merge_rumour(core::Hlc{2000}).refused == 1);
   CHECK(bare.merge_rumour(core::Hlc{2001}).taken == 1);
+}
+
+// If its writer is removed, the write must be merged on its return, not taken for a deleted one.
+TEST_CASE("a write that a full disk has refused does not count as stored after a crash") {
+  Bare bare{horizon};
+  auto& storage = bare.replica.storage;
+  REQUIRE(bare.merge_rumour(core::Hlc{2000}).taken == 1);
+  storage.disk.on_measured({.free_bytes = 1, .total_bytes = 1 << 30});
+  REQUIRE(bare.merge_rumour(core::Hlc{3000}).is_short_of_space);
+
+  // The next process finds these stamps beside the saved leaves.
+  StoredWrites restarted{std::vector<core::Stamp>{}};
+  restarted.on_loaded(storage.origins.all());
+  CHECK(restarted.newest({2}) == core::Hlc{2000});
 }
 
 // An amendment of the value that merge_rumour(stamped) writes, without that value.
