@@ -379,11 +379,12 @@ void Joining::introduce_to(core::NodeId peer, bool wants_answer) {
 
 Introduction Joining::introduction_for(core::NodeId peer, membership::PartSet parts,
                                        bool wants_answer) const {
+  const auto seen = std::max(storage_.origins.newest(peer), storage_.refused_origins.newest(peer));
   Introduction ours{.self = members_.self(),
                     .horizon = storage_.stability.horizon(),
                     .reach = tracker_.reach(),
                     .roster = roster_as_met(parts),
-                    .seen = storage_.origins.newest(peer),
+                    .seen = seen,
                     .wants_answer = wants_answer};
   ours.is_current = storage_.stability.is_current();
   // A returning node learns the horizon together with the members that joined meanwhile. Beside its

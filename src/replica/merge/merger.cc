@@ -405,8 +405,10 @@ void Merger::merge_loaded_slice(Work work) {
     merge_one(work, std::move(record));
     if (work.merged.refused > refused_before) {
       work.merged.incomplete.add(collection);
-    } else if (!key.empty() && work.records.size() == put_back_before) {
-      note_difference(work.merged, storage_.records, key, head);
+      storage_.refused_origins.note(head);
+    } else if (work.records.size() == put_back_before) {
+      storage_.origins.note(head);
+      if (!key.empty()) note_difference(work.merged, storage_.records, key, head);
     }
   }
   if (must_wait) return sliced_.push_back(std::move(work));
@@ -449,7 +451,6 @@ void Merger::merge_one(Work& work, ports::KeyedRecord&& incoming) {
   const auto& records = storage_.records;
   const auto of_users = core::key_for_users(incoming.key);
   if (must_defer(work, of_users)) return work.records.push_back(std::move(incoming));
-  storage_.origins.note(incoming.record.head);
   sweeper_.writer_waits().on_record(incoming.record.head.stamp.origin);
 
   const auto& stored = records.pinned(incoming.key);
