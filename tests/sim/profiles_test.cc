@@ -310,6 +310,7 @@ TEST_CASE("runs with dead data that once failed keep all promises") {
   replay(20300242, 5, true);  // The same, with steps of 30 s on the other hosts.
   // An absent host makes a sorted set persistent after the members have purged it as expired.
   replay(20200177, 3, false);
+  replay(20400174, 7, false);  // A host returns with records that were deleted, and then leaves.
 }
 
 TEST_CASE("runs with full disks in a VPN with roles that once failed keep all promises") {
