@@ -90,6 +90,8 @@ class Auditor {
 
  private:
   void note_removals(const ports::Batch& changes);
+  // Call it when the host leaves, and at the end of the run.
+  void note_rescue_list(std::size_t host);
   void check_rescue_list_after_absence(std::size_t host);
   bool is_listed_after_transfer(const core::Bytes& key, const core::Stamp& write);
   Excuse excuse_after_absence(const Violation& violation);
@@ -131,7 +133,8 @@ class Auditor {
   std::map<core::NodeId, core::Hlc> forked_;
   bool has_repaired_values_ = false;           // Records that no delete explains.
   stability::MembershipHistory last_history_;  // At the end of the run.
-  std::set<SiblingBook::Write> set_aside_;     // The rescue list of the host that has left.
+  std::set<SiblingBook::Write> set_aside_;     // The entries of all rescue lists.
+  std::set<SiblingBook::Write> unexplained_;   // Those that no removal as absent explains.
   bool is_audited_ = false;
   StampBook stamps_;
   ConflictBook conflicts_;

@@ -248,28 +248,20 @@ void Auditor::audit() {
   logbook_.add(typed_.violations());
   logbook_.add(typed_.book().violations());
   add_in_hindsight(conflicts_.violations());
-  auto set_aside = set_aside_;
-  auto unexplained = set_aside_;
   for (auto& host : cluster_.hosts()) {
-    set_aside.merge(host->set_aside());
-    // Beyond the window, a returning host lists the records that the members have deleted.
-    if (incidents_.returned.contains(host->index()) && !plan_.is_within_window()) {
-      if (!may_change_ids()) check_rescue_list_after_absence(host->index());
-    } else {
-      unexplained.merge(host->set_aside());
-    }
+    note_rescue_list(host->index());
     if (host->is_up()) check_counters(host->index());
     check_node_time(host->index());
   }
-  add_in_hindsight(siblings_.check(cluster_.contents_of(0), set_aside));
-  logbook_.stats().set_aside = set_aside.size();
-  if (!unexplained.empty() && !logbook_.allows(Exemption::rescue_list)) {
+  add_in_hindsight(siblings_.check(cluster_.contents_of(0), set_aside_));
+  logbook_.stats().set_aside = set_aside_.size();
+  if (!unexplained_.empty() && !logbook_.allows(Exemption::rescue_list)) {
     logbook_.add({{Invariant::rescue_lists_stay_empty,
-                   std::format("{} records were set aside", unexplained.size())}});
-  } else if (!unexplained.empty() && !may_change_ids()) {
+                   std::format("{} records were set aside", unexplained_.size())}});
+  } else if (!unexplained_.empty() && !may_change_ids()) {
     // A new host may have been cut off before it reached a member.
     const bool are_from_before_join = std::ranges::all_of(
-        unexplained, [this](const auto& one) { return is_outside(one.second); });
+        unexplained_, [this](const auto& one) { return is_outside(one.second); });
     logbook_.add({{Invariant::no_write_lost,
                    "a rescue list has records, but no member, disk or clock has changed",
                    excuse_if(are_from_before_join && !plan_.is_calm, Exemption::rescue_list)}});

@@ -35,7 +35,7 @@ void Auditor::excuse_lost_disk(std::size_t host, const Holdings::Versions& on_ne
 
 // The copies on a removed host do not protect against an earlier or later loss of another disk.
 void Auditor::note_discarded_disk(std::size_t host) {
-  set_aside_.merge(cluster_.at(host).set_aside());
+  note_rescue_list(host);
   const auto book = cluster_.book_of(host);
   const auto rescued = holdings_.rescued();
   holdings_.on_destroyed(book);
@@ -207,6 +207,16 @@ Excuse Auditor::excuse_for_new_id(std::size_t host, core::NodeId former) const {
   const bool has_reason = incidents_.were_closed.contains(host) || plan_.knobs.forget_after != 0s ||
                           plan_.may_run_out_of_space();
   return excuse_if(is_absent(former) && has_reason, Exemption::absent_host_returns);
+}
+
+void Auditor::note_rescue_list(std::size_t host) {
+  set_aside_.merge(cluster_.at(host).set_aside());
+  // Beyond the window, a returning host lists the records that the members have deleted.
+  if (incidents_.returned.contains(host) && !plan_.is_within_window()) {
+    if (!may_change_ids()) check_rescue_list_after_absence(host);
+  } else {
+    unexplained_.merge(cluster_.at(host).set_aside());
+  }
 }
 
 // Unmarked entries are harmless, because other checks notice if one of them was not deleted.
