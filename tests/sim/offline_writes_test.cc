@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
@@ -130,6 +131,40 @@ TEST_CASE_FIXTURE(Shop, "fields that expired offline return if the members have 
   REQUIRE(hgetall(shop).empty());
   reconnect();
   check_all_read({{"a", "new"}, {"b", "added"}});
+}
+
+TEST_CASE_FIXTURE(Shop, "fields that expired offline return although the disk is low on space") {
+  constexpr std::uint64_t low = 150'000, full = 40'000;
+  std::uint64_t free_bytes = low;
+  std::chrono::milliseconds ttl = 1h;
+  SUBCASE("low, and the members have extended the TTL") {}
+  SUBCASE("low, and they have purged a PERSIST") { ttl = 0s; }
+  SUBCASE("too full for any value, and they have extended the TTL") { free_bytes = full; }
+  SUBCASE("too full for any value, and they have purged a PERSIST") {
+    free_bytes = full;
+    ttl = 0s;
+  }
+  hset(office, "a", "old");
+  expire(office, 1min);
+  disconnect();
+  hset(shop, "a", "new");
+  hset(shop, "b", "added");
+  expire(office, ttl);
+  stay_away();
+  for (std::size_t missed = 1; missed <= 50; ++missed) fleet.write(office, missed);
+  fleet.host(shop).set_disk_size(fleet.host(shop).bytes_used() + free_bytes);
+  fleet.run_for(5s);
+  REQUIRE(fleet.host(shop).node().disk().is_low_on_space());
+
+  const auto former = fleet.host(shop).id();
+  fleet.split(0);
+  REQUIRE(fleet.run_until([&] { return fleet.host(shop).id() != former; }, 2min));
+  fleet.run_for(2min);
+  const Fields written{{"a", "new"}, {"b", "added"}};
+  CHECK((hgetall(office) == written));
+  fleet.host(shop).set_disk_size({});
+  wait_until_in_sync();
+  check_all_read(written);
 }
 
 // Only the members' copy of a field that the shop has, too, shows that the TTL is gone.
