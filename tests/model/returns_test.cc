@@ -520,8 +520,8 @@ class Shops {
 
   void purge_early(Host& host, Host& member) {
     if (!is_upgraded_ || host.state != Host::behind || member.state != Host::current) return;
-    // KI-326: a full host cannot wait for the members' TTL records.
-    has_swept_when_full_ |= std::exchange(host.must_fetch_first, false);
+    // Even a full host has space for a TTL record that replaces one of its own.
+    if (host.must_fetch_first) fetch_ttls(host, member);
     sweep(host);
     const auto before = member.records;
     exchange(host, member, never, true);
@@ -559,7 +559,7 @@ class Shops {
     if (is_offline(*ttl)) return true;
     if (known_to_ttl_.contains({ttl->written(), field.written()})) return false;
     // A returning host hears of the members' TTL, unless they have purged it.
-    return has_swept_when_full_ || !is_offline(field) || !was_running_at_return(*ttl);
+    return !is_offline(field) || !was_running_at_return(*ttl);
   }
 
   bool was_running_at_return(const Record& ttl) const {
@@ -585,7 +585,6 @@ class Shops {
   // Only the checks read these. The sets hold the times of writes.
   Store ideal_;
   Time first_return_ = never;
-  bool has_swept_when_full_ = false;
   std::set<Time> replaced_;
   std::set<Time> handed_over_;
   std::set<Time> written_with_ttl_;

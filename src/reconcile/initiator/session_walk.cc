@@ -355,6 +355,7 @@ bool Session::may_list() const {
 // sizes of the missing values are unknown, so each record counts as a head until it has arrived.
 bool Session::must_fetch_deletes_only() const {
   if (context_.local_state.has_free_space || context_.local_state.must_compare_all) return false;
+  if (fetches_first_) return false;  // This node sends nothing until it has seen all records.
   const auto download_least = [this](std::uint64_t records) {
     return stats_.exchange_received + records * core::footprint({}, 0);
   };

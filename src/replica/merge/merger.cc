@@ -154,6 +154,18 @@ bool frees_space(const core::RecordHead& winner, std::size_t bytes,
   return winner.expiry_ms != 0 && (before == 0 || winner.expiry_ms < before);
 }
 
+// The winner changes a TTL that has ended here, and is about as small as a tombstone: a TTL record,
+// or a number whose increments expire with it.
+bool changes_ended_ttl(const ports::KeyedRecord& winner, const ports::ReadResult& stored,
+                       std::uint64_t now_ms) {
+  const auto& [key, record] = winner;
+  if (stored.presence != ports::Presence::found) return false;
+  if (!stored.record.head.is_expired(now_ms)) return false;
+  if (core::is_ttl_record(key)) return true;
+  return amends(record.head, stored) &&
+         bytes_to_store(record, stored) < crdt::stubbed_value_bytes_min;
+}
+
 // What carrying out the decision would cost on the disk.
 PeerChange change_of(const ports::KeyedRecord& incoming, const ports::ReadResult& stored,
                      const MergeDecision& decision, const RecordTable& records,
@@ -508,7 +520,12 @@ bool Merger::merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_
   if (has_lost && storage_.index.has_passed(key, stored.record.head))
     work.merged.passed_winners.insert(key);
 
-  const auto change = change_of(incoming, stored, decision, records, clock_.hlc().ms());
+  const auto now_ms = clock_.hlc().ms();
+  // Unsent elements are swept after this repair, so even a full disk must take their new TTL.
+  const bool is_awaited_ttl =
+      sweeper_.awaits_ttls() && decision.wins && changes_ended_ttl(incoming, stored, now_ms);
+  const auto change = is_awaited_ttl ? PeerChange{.is_delete = true}
+                                     : change_of(incoming, stored, decision, records, now_ms);
   if (!is_admitted(work, change)) return false;
   // The history must not keep a node out of sync. It pauses, as it does on a disk that is low,
   // until Replica::begin_event() turns it on again for the next event.

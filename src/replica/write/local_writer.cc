@@ -192,7 +192,9 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   // The copy takes space until the next compaction. It may use the reserve, as a delete does,
   // because the node could not catch up otherwise.
   const auto bytes = stored.record.value.size();
-  const PeerChange change{.bytes = is_discarded ? key.size() : bytes, .is_delete = true};
+  // An outdated TTL record must go in any case, or the sweep would remove unsent elements.
+  const bool counts_key = is_discarded && !core::is_ttl_record(key);
+  const PeerChange change{.bytes = counts_key ? key.size() : bytes, .is_delete = true};
   if (admit(storage_.disk_usage(), change) == Admission::refuse) return;
   auto record = stored.record;
   if (!records_.remove(key, head, stored.value_bytes())) return;

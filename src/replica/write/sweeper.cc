@@ -118,10 +118,9 @@ bool Sweeper::may_search() const {
   return (must_search_ || search_) && !is_listing_ && jobs_.size() < searched_entries_max;
 }
 
-// A host that is low on space may be unable to fetch anything before it has swept.
+// This holds on a full disk, too, which still admits those TTLs: see Merger::merge_record().
 bool Sweeper::may_await_ttls() const {
-  return !storage_.stability.is_current() && !has_fetched_ttls() &&
-         !storage_.disk.is_low_on_space();
+  return !storage_.stability.is_current() && !has_fetched_ttls();
 }
 
 std::optional<core::Instant> Sweeper::next_deadline() const {
