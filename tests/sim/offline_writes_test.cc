@@ -248,6 +248,34 @@ TEST_CASE_FIXTURE(Shop, "after an interrupted transfer, a write replaces the mem
   for (std::size_t host = 0; host < fleet.size(); ++host) CHECK((get(host) == large));
 }
 
+TEST_CASE_FIXTURE(Shop, "an offline delete of increments leaves no unsent write on the list") {
+  const auto erase = [&](std::size_t host) {
+    call(host, [&](auto& records) { records.erase(key); });
+  };
+  call(office, [&](auto& records) { records.collection(key).add_to_score("a", 5.0); });
+  disconnect();
+  SUBCASE("the members have deleted and purged them, too") {
+    erase(office);
+    stay_away();
+    erase(shop);
+  }
+  SUBCASE("the members still count them") {
+    erase(shop);
+    stay_away();
+  }
+  reconnect();
+  CHECK(fleet.host(shop).status()->rescued_records == 0);
+  std::size_t members = 0;
+  call(office, [&](auto& records) {
+    members = 0;
+    records.collection(key).each(Type::zset, {}, 0, [&](const replica::Element&) {
+      ++members;
+      return true;
+    });
+  });
+  CHECK(members == 0);
+}
+
 // Setting the tombstone aside as well would close the gap, but bring back the deleted elements.
 TEST_CASE_FIXTURE(Shop, "KI-351: after an interrupted transfer, a replacement leaves a gap") {
   hset(office, "a", "old");
