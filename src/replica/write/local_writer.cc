@@ -184,7 +184,10 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   if (!stability::is_set_aside(stability_.horizon(), head.stamp.hlc)) return;
   const bool is_unsent_write = is_unsent(key, head);
   const bool is_ttl_unsent = has_unsent_ttl(key, stored.record);
-  const auto mark = is_unsent_write || is_ttl_unsent ? ports::Mark::unsent : ports::Mark::none;
+  // The members ask for such a reset if they hold its share, so this one has nothing left to take.
+  const bool has_no_effect = head.is_reset() && stability_.is_of_absent(head.made());
+  const bool is_marked = (is_unsent_write || is_ttl_unsent) && !has_no_effect;
+  const auto mark = is_marked ? ports::Mark::unsent : ports::Mark::none;
   // The members have probably deleted an unmarked record, so it is not worth a copy on a disk that
   // is low on space. But the versions of a share are applied together, and another may be unsent.
   const bool is_discarded =
