@@ -181,6 +181,20 @@ TEST_CASE_FIXTURE(Shop, "a field that was added offline survives a purged PERSIS
   check_all_read({{"a", "old"}, {"b", "added"}});
 }
 
+// The members cannot tell whether they have let the field expire, or have deleted it.
+TEST_CASE_FIXTURE(Shop, "a hash that was made persistent offline is rescued if it was purged") {
+  hset(office, "a", "old");
+  expire(office, 1min);
+  disconnect();
+  expire(shop, 0s);
+  stay_away();
+  reconnect();
+  CHECK(hgetall(office).empty());
+  CHECK(fleet.host(shop).status()->rescued_records == 1);
+  apply_rescue_list();
+  CHECK((hgetall(office) == Fields{{"a", "old"}}));
+}
+
 TEST_CASE_FIXTURE(Shop, "a counter whose TTL was extended offline is rescued with its whole sum") {
   const auto add = [&](std::int64_t amount, std::chrono::minutes ttl) {
     call(shop,
