@@ -55,7 +55,7 @@ bool MembershipHistory::covers(core::NodeId origin, core::Hlc stamped) const {
   return interval != nullptr && interval->covers(stamped);
 }
 
-bool MembershipHistory::is_of_absent(const core::Stamp& write) const {
+bool MembershipHistory::is_of_absent_or_left(const core::Stamp& write) const {
   const auto* const interval = find(write.origin);
   if (interval == nullptr || !interval->may_have_unseen_writes()) return false;
   // Before it joined, the writer was in another cluster, or its records have been judged already.
@@ -63,12 +63,12 @@ bool MembershipHistory::is_of_absent(const core::Stamp& write) const {
 }
 
 bool MembershipHistory::is_unseen(const core::Stamp& write) const {
-  return is_of_absent(write) && write.hlc > find(write.origin)->newest;
+  return is_of_absent_or_left(write) && write.hlc > find(write.origin)->newest;
 }
 
 bool MembershipHistory::is_unseen_successor(const core::Stamp& write,
                                             const core::Stamp& held) const {
-  if (held >= write || !is_of_absent(write) || !core::holds(core::Guard::unseen_successor))
+  if (held >= write || !is_of_absent_or_left(write) || !core::holds(core::Guard::unseen_successor))
     return false;
   // A write that a host has brought back may have outlived the delete of its successor.
   const auto* const writer = find(held.origin);

@@ -34,7 +34,7 @@ class MembershipHistory {
   bool covers(core::NodeId origin, core::Hlc stamped) const;
   // Whether the write was made by a member that was later removed as absent, or has left. No
   // operator has distrusted such a host, so its deletes count however old they are.
-  bool is_of_absent(const core::Stamp& write) const;
+  bool is_of_absent_or_left(const core::Stamp& write) const;
   // Whether, in addition, no member has ever stored it. Nobody can have deleted such a write, so it
   // may be merged even below the horizon.
   bool is_unseen(const core::Stamp& write) const;

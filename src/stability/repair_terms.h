@@ -30,8 +30,8 @@ struct RepairTerms {
   bool precedes_return(const core::Stamp& write) const {
     return history != nullptr && are_all_upgraded && history->precedes_return(write, horizon);
   }
-  bool is_of_absent(const core::Stamp& write) const {
-    return history != nullptr && (history->is_of_absent(write) || precedes_return(write));
+  bool is_of_absent_or_left(const core::Stamp& write) const {
+    return history != nullptr && (history->is_of_absent_or_left(write) || precedes_return(write));
   }
   bool is_unseen(const core::Stamp& write) const {
     return history != nullptr && (history->is_unseen(write) || precedes_return(write));

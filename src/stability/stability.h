@@ -144,7 +144,9 @@ class Stability {
     return acknowledgement_ != core::Cut{} && core::holds(core::Guard::publish_before_purge);
   }
   // As in MembershipHistory, but these include the writes that precede a return.
-  bool is_of_absent(const core::Stamp& write) const { return terms().is_of_absent(write); }
+  bool is_of_absent_or_left(const core::Stamp& write) const {
+    return terms().is_of_absent_or_left(write);
+  }
   bool is_unseen(const core::Stamp& write) const { return terms().is_unseen(write); }
   // Whether a current node could be missing this record below the horizon without having lost it:
   // either a joiner brought the record, or this node joined through a member that did not have it.

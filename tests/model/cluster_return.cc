@@ -82,7 +82,7 @@ bool Cluster::may_return(const Host& host, int version) const {
   // A dead record is only sent to a member with an older version, which it rightly replaces.
   const auto dead_from = core::purgeable_from(head);
   return core::holds(core::Guard::absent_deletes_count) && dead_from &&
-         *dead_from <= own.horizon() && own.is_of_absent(head.made());
+         *dead_from <= own.horizon() && own.is_of_absent_or_left(head.made());
 }
 
 void Cluster::purge_early(Host& host, Host& member) {

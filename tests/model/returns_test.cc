@@ -356,7 +356,7 @@ class Shops {
       };
       if (member.has_field(is_seen)) return false;
     }
-    if (has_passed) return roster_.is_of_absent(record.made);
+    if (has_passed) return roster_.is_of_absent_or_left(record.made);
     if (roster_.is_unseen(holds(Guard::unseen_by_value) ? record.stamp : record.made)) return true;
     if (theirs != nullptr && roster_.is_unseen_successor(record.stamp, theirs->stamp)) return true;
     // Unseen elements need their TTL record, whoever wrote it. Otherwise they would never expire.
@@ -475,7 +475,7 @@ class Shops {
       expired_.insert(record.written());
       // It may have replaced a delete, or an older element that some member still holds.
       const bool is_unsent =
-          roster_.is_of_absent(record.stamp) && !roster_.was_received(record.stamp);
+          roster_.is_of_absent_or_left(record.stamp) && !roster_.was_received(record.stamp);
       if (is_unsent && holds(Guard::unseen_element_ends)) {
         record.is_tombstone = true;
       } else {

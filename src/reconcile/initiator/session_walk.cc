@@ -35,7 +35,8 @@ std::set<core::Bytes> rivals_of_old(const std::vector<ports::KeyedRecord>& recor
   if (terms.are_we_current) return rivals;
   for (const auto& [key, record] : records) {
     const auto generation = generation_of(key, record);
-    const bool is_old = !terms.may_give(record.head) && terms.is_of_absent(record.head.made());
+    const bool is_old =
+        !terms.may_give(record.head) && terms.is_of_absent_or_left(record.head.made());
     // A recent write ends, too, if its generation has expired long ago.
     const bool is_in_old = terms.may_drop() && generation && generation->hlc <= terms.horizon;
     if (!is_old && !is_in_old) continue;
@@ -186,7 +187,7 @@ bool Session::may_push(const Pushes::Offer& offer, const core::RecordHead& head)
   if (offer.is_requested) return true;
   // A delete of an absent host counts however old it is. That of a host which an operator has
   // removed belongs on the rescue list, even if it is an amendment, such as the reset of a counter.
-  if (context_.index.has_passed(offer.key, head)) return terms_.is_of_absent(head.made());
+  if (context_.index.has_passed(offer.key, head)) return terms_.is_of_absent_or_left(head.made());
   // The peer accepts any amendment of the version that it holds.
   return head.is_amended();
 }

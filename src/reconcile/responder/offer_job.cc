@@ -85,7 +85,7 @@ void OfferJob::decide_on_ttl_records() {
       if (!core::is_ttl_record(key) || head.tombstone) continue;
       // Unseen elements need their TTL record, whoever wrote it. Otherwise they would never expire.
       // They may also come in another offer, or from above the horizon.
-      const bool may_have_unseen = has_unseen || terms_.is_of_absent(head.stamp);
+      const bool may_have_unseen = has_unseen || terms_.is_of_absent_or_left(head.stamp);
       // Increments need that of their string or field, which the members may have retired.
       const auto generation = core::split_element(key).first_generation();
       const bool may_be_purged = generation.origin && terms_.are_all_upgraded;
@@ -164,7 +164,8 @@ void OfferJob::on_held(core::BytesView key, const core::RecordHead& ours) {
     }
     // Neither a dead record nor an amendment of our version can bring back a deleted value.
     const bool revives_nothing = index_.has_passed(key, theirs) || ours.stamp == theirs.stamp;
-    if (revives_nothing && terms_.is_of_absent(theirs.made())) decisions_[index] = Decision::send;
+    if (revives_nothing && terms_.is_of_absent_or_left(theirs.made()))
+      decisions_[index] = Decision::send;
     if (decisions_[index] == Decision::leave &&
         terms_.is_unseen_successor(theirs.stamp, ours.stamp))
       decisions_[index] = Decision::send;

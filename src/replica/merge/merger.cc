@@ -575,7 +575,7 @@ void Merger::on_sibling_replaced(Work& work, ports::KeyedRecord&& incoming) {
   work.merged.passed_winners.emplace(of_users);
   if (!is_peer_authoritative(work)) return;
   // A delete that was made during an absence still counts.
-  if (storage_.stability.is_of_absent(newest.record.head.made())) return;
+  if (storage_.stability.is_of_absent_or_left(newest.record.head.made())) return;
   // The rescue list needs the whole value.
   if (newest.bytes_left_out > 0) return work.records.push_back(std::move(incoming));
   // The current members have dropped it, or never knew it. The next session brings the sibling.
@@ -771,7 +771,7 @@ void Merger::set_aside_if_outdated(Work& work, const ports::KeyedRecord& incomin
   const bool may_be_outdated = core::is_element(ender) &&
                                !stability.is_unseen(incoming.record.head.stamp) &&
                                core::holds(core::Guard::purged_persist);
-  if (stability.is_of_absent(stored.record.head.made()) && !may_be_outdated) return;
+  if (stability.is_of_absent_or_left(stored.record.head.made()) && !may_be_outdated) return;
   work.merged.passed_winners.erase(ender);
   work.merged.has_outdated_winner = true;
   if (stored.bytes_left_out > 0) {  // The rescue list needs the whole value.
@@ -877,7 +877,8 @@ bool Merger::is_requested(const stability::RepairTerms& terms, const ports::Keye
   if (holds_version && stability.membership_history().is_unseen_successor(head.stamp, ours.stamp))
     return true;
   // A delete that was made during an absence still counts.
-  if (storage_.index.has_passed(incoming.key, head)) return stability.is_of_absent(head.made());
+  if (storage_.index.has_passed(incoming.key, head))
+    return stability.is_of_absent_or_left(head.made());
   // An unseen element needs its TTL record, whoever wrote that.
   return storage_.are_all_upgraded && is_running_ttl(incoming.key, head, stability.horizon());
 }

@@ -122,7 +122,7 @@ void Collection::journal_expired(core::BytesView key, const core::Record& dead,
   auto ttl = open_.record_at(ender);
   // A host that returns from an absence would have kept the write, had the members a longer TTL.
   // But a disk that is low on space may have refused a long value that carries its own TTL.
-  const bool knows_ttl = stability.is_of_absent(write) &&
+  const bool knows_ttl = stability.is_of_absent_or_left(write) &&
                          transaction_.sweeper().has_fetched_ttls() &&
                          !open_.storage().disk.is_low_on_space();
   const bool is_unheard = !knows_ttl && is_ttl_in_doubt(stability, split, dead);
@@ -155,7 +155,7 @@ bool Collection::may_have_longer_ttl(core::BytesView dead) {
   if (record == nullptr) return false;
   const auto key = core::split_element(dead);
   if (!key.is_share && record->head.stamp <= entry_.floor) return false;  // Deleted, not expired.
-  return open_.storage().stability.is_of_absent(last_write_of(key, *record)) &&
+  return open_.storage().stability.is_of_absent_or_left(last_write_of(key, *record)) &&
          is_ttl_in_doubt(open_.storage().stability, key, *record);
 }
 

@@ -301,7 +301,7 @@ void KeySweep::remove_dead(const core::Bytes& key, const core::Stamp& stamp) {
   // older one that it has replaced, or that was deleted before it was written.
   const auto& stability = open_.storage().stability;
   const bool is_unsent =
-      stability.is_of_absent(stamp) && !stability.membership_history().was_received(stamp);
+      stability.is_of_absent_or_left(stamp) && !stability.membership_history().was_received(stamp);
   if (is_unsent && core::holds(core::Guard::unseen_element_ends))
     return collection_.replace_by_tombstone(key);
   transaction_.remove(key, {});

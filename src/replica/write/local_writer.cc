@@ -167,7 +167,7 @@ bool LocalWriter::has_unsent_ttl(const core::Bytes& key, const core::Record& rec
     if (ttl.tombstone) return is_unsent(key, {.stamp = ttl.stamp});
     if (stability_.is_unseen(ttl.stamp)) return true;
     // After an interrupted transfer, a running TTL is merged even if it is not unseen.
-    return stability_.is_of_absent(ttl.stamp) &&
+    return stability_.is_of_absent_or_left(ttl.stamp) &&
            !stability_.membership_history().was_received(ttl.stamp);
   });
 }
@@ -185,7 +185,7 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   const bool is_unsent_write = is_unsent(key, head);
   const bool is_ttl_unsent = has_unsent_ttl(key, stored.record);
   // The members ask for such a reset if they hold its share, so this one has nothing left to take.
-  const bool has_no_effect = head.is_reset() && stability_.is_of_absent(head.made());
+  const bool has_no_effect = head.is_reset() && stability_.is_of_absent_or_left(head.made());
   const bool is_marked = (is_unsent_write || is_ttl_unsent) && !has_no_effect;
   const auto mark = is_marked ? ports::Mark::unsent : ports::Mark::none;
   // The members have probably deleted an unmarked record, so it is not worth a copy on a disk that

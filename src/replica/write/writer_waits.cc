@@ -69,7 +69,7 @@ bool WriterWaits::is_over(const core::Stamp& awaited) const {
   if (silence >= limits::writer_silence) return true;
   if (is_satellite_) return false;  // It cannot tell whether the writer is still a member.
   // A returning host sends its newest entries first, and the older ones may take a while.
-  if (stability_.is_of_absent(awaited) && stability_.is_join_open()) return false;
+  if (stability_.is_of_absent_or_left(awaited) && stability_.is_join_open()) return false;
   return !is_peer && stability_.has_caught_up() && silence >= limits::former_writer_silence;
 }
 
