@@ -182,7 +182,7 @@ TEST_CASE_FIXTURE(Shop, "a field that was added offline survives a purged PERSIS
 }
 
 // The members cannot tell whether they have let the field expire, or have deleted it.
-TEST_CASE_FIXTURE(Shop, "a hash that was made persistent offline is rescued if it was purged") {
+TEST_CASE_FIXTURE(Shop, "KI-555: a purged hash is rescued if it was made persistent offline") {
   hset(office, "a", "old");
   expire(office, 1min);
   disconnect();
