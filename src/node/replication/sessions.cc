@@ -309,7 +309,7 @@ bool Sessions::is_returning() const {
 // all records of a current peer, because the members may have extended their TTLs.
 void Sessions::on_fetched_all(core::NodeId peer) {
   const auto& terms = reconcile_.local_state();
-  replica_.sweeper.on_ttls_fetched(terms.horizon);
+  replica_.sweeper.on_ttls_fetched(terms.horizon, terms.has_free_space);
   if (terms.must_fetch_first) reset_backoff(peer);  // The next repair sends what this one has kept.
 }
 

@@ -121,10 +121,8 @@ void Collection::journal_expired(core::BytesView key, const core::Record& dead,
   const auto write = last_write_of(split, dead);
   auto ttl = open_.record_at(ender);
   // A host that returns from an absence would have kept the write, had the members a longer TTL.
-  // But a disk that is low on space may have refused a long value that carries its own TTL.
-  const bool knows_ttl = stability.is_of_absent_or_left(write) &&
-                         transaction_.sweeper().has_fetched_ttls() &&
-                         !open_.storage().disk.is_low_on_space();
+  const bool knows_ttl =
+      stability.is_of_absent_or_left(write) && transaction_.sweeper().has_stored_ttls();
   const bool is_unheard = !knows_ttl && is_ttl_in_doubt(stability, split, dead);
   // The write was accepted after the key had expired, by a host that did not know the TTL.
   const bool is_late = write.hlc >= crdt::End::of(ttl.head).final_at;

@@ -75,8 +75,12 @@ class Sweeper {
   // members' TTLs, which may be longer. They are in its tree meanwhile, and must not be sent.
   bool awaits_ttls() const { return awaits_ttls_; }
   // A repair under this horizon has fetched all records of a current member.
-  void on_ttls_fetched(core::Hlc horizon) { ttls_fetched_at_ = horizon; }
-  bool has_fetched_ttls() const { return ttls_fetched_at_ == storage_.stability.horizon(); }
+  void on_ttls_fetched(core::Hlc horizon, bool had_free_space) {
+    ttls_fetched_at_ = horizon;
+    if (had_free_space) ttls_stored_at_ = horizon;
+  }
+  // A disk that was low during that repair may have refused a value that carries its own TTL.
+  bool has_stored_ttls() const { return ttls_stored_at_ == storage_.stability.horizon(); }
 
   // Whether more expired keys are overdue for a sweep than have been visited.
   void set_has_backlog(bool has_backlog);
@@ -108,6 +112,7 @@ class Sweeper {
   bool may_write() const;
   bool has_new_roster() const;
   bool may_search() const;
+  bool has_fetched_ttls() const { return ttls_fetched_at_ == storage_.stability.horizon(); }
   bool may_await_ttls() const;
   bool is_wait_for_ttls_over() const { return awaits_ttls_ && !may_await_ttls(); }
   // Returns the number of rows that it has used.
@@ -138,6 +143,7 @@ class Sweeper {
   bool is_listing_ = false;
   bool awaits_ttls_ = false;  // The keys that wait are not in `jobs_` either.
   std::optional<core::Hlc> ttls_fetched_at_;
+  std::optional<core::Hlc> ttls_stored_at_;
   std::uint64_t stub_bound_ms_ = 0;
   bool has_backlog_ = false;
   std::size_t debt_steps_ = 0;
