@@ -740,6 +740,10 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
   if (is_equal && ended.is_peer_current) mark_caught_up_from_peer(ended);
   if (reconcile_.local_state().must_compare_all) on_compared_for_purge(ended);
   if (ended.has_fetched_all) on_fetched_all(ended.peer);
+  // This node sends nothing until that repair has finished, so it cannot back off for hours.
+  if (reconcile_.local_state().must_fetch_first && ended.outcome == Outcome::failed &&
+      state_of(ended.peer).backoff.problem() == SyncProblem::no_space)
+    peers_[ended.peer].backoff.retry();
   // Two nodes that are both behind may not exchange old records.
   if (ended.needs_current_member) {
     note_sync_problem(ended.peer, SyncProblem::both_behind);
