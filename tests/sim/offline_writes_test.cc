@@ -7,10 +7,12 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <variant>
 
 #include "core/conflict_rules.h"
 #include "core/key.h"
 #include "ports/rescue_list.h"
+#include "reconcile/common/messages.h"
 #include "replica/write/collection.h"
 #include "reports/combine.h"
 #include "sim/fleet.h"
@@ -91,10 +93,13 @@ struct Shop {
     const auto has_purged = [&] { return fleet.host(office).status()->horizon.ms() > until_ms; };
     REQUIRE(fleet.run_until(has_purged, 5min));
   }
-  void reconnect() {
+  void begin_return() {
     const auto former = fleet.host(shop).id();
     fleet.split(0);
     REQUIRE(fleet.run_until([&] { return fleet.host(shop).id() != former; }, 2min));
+  }
+  void reconnect() {
+    begin_return();
     wait_until_in_sync();
   }
   void apply_rescue_list() {
@@ -156,9 +161,7 @@ TEST_CASE_FIXTURE(Shop, "fields that expired offline return although the disk is
   fleet.run_for(5s);
   REQUIRE(fleet.host(shop).node().disk().is_low_on_space());
 
-  const auto former = fleet.host(shop).id();
-  fleet.split(0);
-  REQUIRE(fleet.run_until([&] { return fleet.host(shop).id() != former; }, 2min));
+  begin_return();
   fleet.run_for(2min);
   const Fields written{{"a", "new"}, {"b", "added"}};
   CHECK((hgetall(office) == written));
@@ -193,6 +196,37 @@ TEST_CASE_FIXTURE(Shop, "KI-555: a purged hash is rescued if it was made persist
   CHECK(fleet.host(shop).status()->rescued_records == 1);
   apply_rescue_list();
   CHECK((hgetall(office) == Fields{{"a", "old"}}));
+}
+
+TEST_CASE_FIXTURE(Shop, "a field is marked although its offline TTL has been renewed since") {
+  hset(office, "a", "old");
+  expire(office, 1min);
+  disconnect();
+  expire(shop, 1h);
+  stay_away();
+
+  // Only rumours flow at first, so the field is judged after the renewals.
+  fleet.alter_frame = [](std::size_t, node::Frame& frame) {
+    auto* const message = std::get_if<reconcile::Message>(&frame.body);
+    if (auto* const reply = std::get_if<reconcile::ProbeReply>(message))
+      reply->verdict = reconcile::Verdict::busy;
+  };
+  begin_return();
+  fleet.run_for(20s);
+  expire(shop, 2h);
+  SUBCASE("by the shop") {}
+  SUBCASE("by the office, too") {
+    hset(shop, "b", "added");
+    fleet.run_for(5s);
+    REQUIRE(hgetall(office).contains("b"));
+    expire(office, 3h);
+  }
+  fleet.run_for(5s);
+  fleet.alter_frame = {};
+  wait_until_in_sync();
+  CHECK(fleet.host(shop).status()->rescued_records == 1);
+  apply_rescue_list();
+  CHECK(hgetall(office).contains("a"));
 }
 
 TEST_CASE_FIXTURE(Shop, "a counter whose TTL was extended offline is rescued with its whole sum") {
