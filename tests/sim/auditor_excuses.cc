@@ -231,6 +231,9 @@ void Auditor::check_rescue_list_after_absence(std::size_t host) {
     if (core::is_ttl_record(key) && is_offline(version.head.made()))
       with_offline_ttl.emplace(core::key_for_users(key));
   }
+  for (const auto& [key, writer] : holdings_.replaced_ttls()) {
+    if (is_late_writer(writer)) with_offline_ttl.insert(key);
+  }
   for (const auto& listed : cluster_.at(host).rescued().records) {
     if (listed.mark != ports::Mark::unsent) continue;
     ++logbook_.stats().listed_as_unsent;

@@ -65,7 +65,12 @@ void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Bat
                         core::Hlc now) {
   for (const auto& removal : changes.removals) remove(node, batch, removal, changes, now);
   for (const auto& one : testing::writes_of(changes)) check_not_dead(node, one);
-  for (const auto& one : testing::writes_of(changes)) change(node, batch, one);
+  for (const auto& one : testing::writes_of(changes)) {
+    change(node, batch, one);
+    if (!core::is_ttl_record(one.key)) continue;
+    for (const auto& replaced : one.after.context)
+      replaced_ttls_.emplace(core::key_for_users(one.key), replaced.origin);
+  }
   for (const auto& lost : changes.conflicts)
     nodes_[node].journaled.emplace(lost.key, lost.record.head.made());
   for (const auto& record_key : changes.rescues_dropped)

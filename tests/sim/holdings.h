@@ -111,6 +111,10 @@ class Holdings {
     core::Stamp purged;  // The newest record that it has outlived; none for an ended element.
   };
   const std::multimap<core::Bytes, Survivor>& survivors() const { return survivors_; }
+  // The keys that users know, each with the writers of its TTL records that others have replaced.
+  const std::set<std::pair<core::Bytes, core::NodeId>>& replaced_ttls() const {
+    return replaced_ttls_;
+  }
   // Whether a node that was never removed has stored this change, or a later one of its origin,
   // above its horizon.
   bool has_reached_members(const core::Stamp& made) const;
@@ -189,6 +193,7 @@ class Holdings {
   // For each of these, its newest change that a member had stored when it was removed.
   std::map<core::NodeId, core::Hlc> newest_at_removal_;
   std::multimap<core::Bytes, Survivor> survivors_;
+  std::set<std::pair<core::Bytes, core::NodeId>> replaced_ttls_;
   // The expired generations that a survivor has brought back, with the horizon at that time.
   std::map<std::pair<core::Bytes, core::Stamp>, core::Hlc> revived_;
   std::set<core::Stamp> passed_early_;  // So that later horizons do not count them again.

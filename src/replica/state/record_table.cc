@@ -477,8 +477,9 @@ void RecordTable::change(Entry& entry, core::Record&& after, bool is_ours) {
   // A share that arrives when it is taken already will be purged without ever leaving a row.
   if (is_new && after.head.is_reset())
     recorder_.on_removed({key, after, after.value.size(), false});
-  // The context of a base record also names elements.
-  if (!is_ours && !after.context.empty() &&
+  // The context of a base record also names elements. That of a TTL record serves only the marks of
+  // the rescue list.
+  if (!is_ours && !after.context.empty() && !core::is_ttl_record(key) &&
       (core::is_element(key) || !metadata_filter_.may_have(key))) {
     recorder_.on_received(key, record.head.stamp, after);
   }

@@ -96,7 +96,9 @@ void LocalWriter::store_own(RecordTable::Pin pin, core::Record&& record, bool is
   }
   const auto sibling_keys =
       is_write && !core::is_element(key) ? records_.siblings().of(key) : std::vector<core::Bytes>{};
-  if (is_write) {
+  // TTL records never conflict, but has_unsent_ttl() must know which changes they have replaced.
+  const bool is_new_ttl = core::is_ttl_record(key) && !record.head.is_amended();
+  if (is_write || is_new_ttl) {
     seen_.clear();
     const auto see = [&](const ports::ReadResult& stored) {
       if (stored.presence == ports::Presence::found) seen_.push_back(&stored.record);
@@ -158,17 +160,20 @@ bool LocalWriter::is_unsent(core::BytesView key, const core::RecordHead& head) c
 // is a tombstone, and the TTL of an absent host is merged, so neither reaches the list. The data
 // carries the mark instead. Repair pins the TTL records before it calls set_aside().
 bool LocalWriter::has_unsent_ttl(const core::Bytes& key, const core::Record& record) const {
+  // After an interrupted transfer, a running TTL is merged even if it is not unseen.
+  const auto was_missed = [this](const core::Stamp& change) {
+    return stability_.is_of_absent_or_left(change) &&
+           !stability_.membership_history().was_received(change);
+  };
   return std::ranges::any_of(crdt::ttl_keys_of(key, record), [&](const core::Bytes& ttl_key) {
     if (!records_.is_pinned(ttl_key)) return false;
     const auto& found = records_.pinned(ttl_key);
+    if (found.presence != ports::Presence::found) return false;
+    // This host or a member may have renewed the TTL since, which brings back no data.
+    if (std::ranges::any_of(found.record.context, was_missed)) return true;
     const auto& ttl = found.record.head;
-    if (found.presence != ports::Presence::found || ttl.kind == core::ChangeKind::creation)
-      return false;
-    if (ttl.tombstone) return is_unsent(key, {.stamp = ttl.stamp});
-    if (stability_.is_unseen(ttl.stamp)) return true;
-    // After an interrupted transfer, a running TTL is merged even if it is not unseen.
-    return stability_.is_of_absent_or_left(ttl.stamp) &&
-           !stability_.membership_history().was_received(ttl.stamp);
+    if (ttl.kind == core::ChangeKind::creation) return false;
+    return ttl.tombstone ? is_unsent(key, {.stamp = ttl.stamp}) : was_missed(ttl.stamp);
   });
 }
 
@@ -305,6 +310,7 @@ core::Context LocalWriter::context_of(const RecordTable::Pin& pin,
 }
 
 void LocalWriter::keep_context(const core::Bytes& key, const core::Record& ours) {
+  if (core::is_ttl_record(key)) return;  // It causes no conflict.
   if (ours.context.empty() && ours.head.stamp.origin == storage_.options.id) return;
   auto context = core::join(ours, take_lost_context(key));
   core::shorten(context, storage_.options.id, [](const core::Stamp&) { return false; });
