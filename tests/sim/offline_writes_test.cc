@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <variant>
 
 #include "core/conflict_rules.h"
@@ -93,6 +94,10 @@ struct Shop {
     const auto has_purged = [&] { return fleet.host(office).status()->horizon.ms() > until_ms; };
     REQUIRE(fleet.run_until(has_purged, 5min));
   }
+  void leave_free_space(std::uint64_t bytes) {
+    fleet.host(shop).set_disk_size(fleet.host(shop).bytes_used() + bytes);
+    fleet.run_for(5s);
+  }
   void begin_return() {
     const auto former = fleet.host(shop).id();
     fleet.split(0);
@@ -157,8 +162,7 @@ TEST_CASE_FIXTURE(Shop, "fields that expired offline return although the disk is
   expire(office, ttl);
   stay_away();
   for (std::size_t missed = 1; missed <= 50; ++missed) fleet.write(office, missed);
-  fleet.host(shop).set_disk_size(fleet.host(shop).bytes_used() + free_bytes);
-  fleet.run_for(5s);
+  leave_free_space(free_bytes);
   REQUIRE(fleet.host(shop).node().disk().is_low_on_space());
 
   begin_return();
@@ -168,6 +172,38 @@ TEST_CASE_FIXTURE(Shop, "fields that expired offline return although the disk is
   fleet.host(shop).set_disk_size({});
   wait_until_in_sync();
   check_all_read(written);
+}
+
+TEST_CASE_FIXTURE(Shop, "a full host repeats its first repair after a return until that finishes") {
+  bool is_aborted = false;
+  SUBCASE("the members abort it") { is_aborted = true; }
+  SUBCASE("they refuse its last probe") {}
+  hset(office, "a", "old");
+  expire(office, 1min);
+  disconnect();
+  hset(shop, "b", "added");
+  expire(office, 1h);
+  stay_away();
+  for (std::size_t missed = 1; missed <= 200; ++missed) fleet.write_large(office, missed, 1'000);
+  leave_free_space(40'000);
+
+  std::set<reconcile::SessionId> downloads;
+  fleet.alter_frame = [&](std::size_t to, node::Frame& frame) {
+    auto* const message = std::get_if<reconcile::Message>(&frame.body);
+    if (to != shop || message == nullptr) return;
+    if (const auto* const pulled = std::get_if<reconcile::PullReply>(message))
+      downloads.insert(pulled->session);
+    auto* const reply = std::get_if<reconcile::ProbeReply>(message);
+    if (reply == nullptr || !downloads.contains(reply->session)) return;
+    reply->verdict = reconcile::Verdict::busy;
+    if (is_aborted) *message = reconcile::Abort{reply->session};
+  };
+  begin_return();
+  fleet.run_for(5min);  // This outlasts the retries of an early purge.
+  REQUIRE_FALSE(hgetall(office).contains("b"));
+  fleet.alter_frame = {};
+  fleet.run_for(1min);
+  CHECK(hgetall(office).contains("b"));
 }
 
 // Only the members' copy of a field that the shop has, too, shows that the TTL is gone.
@@ -252,8 +288,25 @@ TEST_CASE_FIXTURE(Shop, "fields that expired offline and on the members are no l
   hset(shop, "a", "new");
   hset(shop, "b", "added");
   stay_away();
+  SUBCASE("with free space") {}
+  SUBCASE("on a low disk that refuses nothing") { leave_free_space(180'000); }
   reconnect();
   check_all_read({});
+}
+
+TEST_CASE_FIXTURE(Shop, "increments that expired offline are journaled if their key is refused") {
+  set(office, "5");
+  expire(office, 1min);
+  disconnect();
+  call(shop, [&](auto& records) { records.collection(key).add(crdt::Decimal::from_integer(3)); });
+  expire(office, 1h);
+  set(office, core::Bytes(500'000, 'n'));
+  stay_away();
+  SUBCASE("by a disk that is low on space") { leave_free_space(150'000); }
+  SUBCASE("by one that is not") { leave_free_space(400'000); }
+  begin_return();
+  REQUIRE(fleet.run_until([&] { return !fleet.host(shop).journal().records.empty(); }, 2min));
+  CHECK(core::is_share(fleet.host(shop).journal().records.front().key));
 }
 
 TEST_CASE_FIXTURE(Shop, "after an interrupted transfer, a hash with an extended TTL is rescued") {
