@@ -12,7 +12,7 @@
 #include "node/replication/repair_backoff.h"
 #include "reconcile/common/messages.h"
 #include "reconcile/initiator/proxy.h"
-#include "replica/merge/key_filter.h"
+#include "replica/write/key_filter.h"
 
 namespace starling::node {
 

@@ -309,7 +309,7 @@ bool Sessions::is_returning() const {
 // all records of a current peer, because the members may have extended their TTLs.
 void Sessions::on_fetched_all(core::NodeId peer) {
   const auto& terms = reconcile_.local_state();
-  replica_.sweeper.on_ttls_fetched(terms.horizon, terms.has_free_space);
+  replica_.sweeper.on_ttls_fetched(terms.horizon);
   if (terms.must_fetch_first) reset_backoff(peer);  // The next repair sends what this one has kept.
 }
 
@@ -393,9 +393,11 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
 void Sessions::on_probe_reply(core::NodeId peer, const reconcile::ProbeReply& reply,
                               bool was_open) {
   using reconcile::Verdict;
-  // This node has had its turn to open a repair: see facts_of().
+  // This node has had its turn to open a repair: see facts_of(). But if it sends nothing until one
+  // has fetched everything, it keeps its turn, or its writes could wait for hours.
+  const bool keeps_turn = reconcile_.local_state().must_fetch_first && reply.is_current;
   if (reply.verdict == Verdict::differ || reply.verdict == Verdict::behind)
-    peers_[peer].backoff.set_opened(true);
+    peers_[peer].backoff.set_opened(!keeps_turn);
   // The peer backs off on behalf of both sides, because only it can tell when its problem ends.
   const bool is_peer_stalled = reply.verdict == Verdict::stalled;
   if (is_peer_stalled) peers_[peer].backoff.on_peer_stalled(clock_.instant());
@@ -740,10 +742,6 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
   if (is_equal && ended.is_peer_current) mark_caught_up_from_peer(ended);
   if (reconcile_.local_state().must_compare_all) on_compared_for_purge(ended);
   if (ended.has_fetched_all) on_fetched_all(ended.peer);
-  // This node sends nothing until that repair has finished, so it cannot back off for hours.
-  if (reconcile_.local_state().must_fetch_first && ended.outcome == Outcome::failed &&
-      state_of(ended.peer).backoff.problem() == SyncProblem::no_space)
-    peers_[ended.peer].backoff.retry();
   // Two nodes that are both behind may not exchange old records.
   if (ended.needs_current_member) {
     note_sync_problem(ended.peer, SyncProblem::both_behind);

@@ -410,6 +410,8 @@ void Merger::merge_loaded_slice(Work work) {
       continue;
     }
     const auto collection = collection_of(record);
+    KeyFilter repaired;
+    if (work.terms) repaired.add(core::key_for_users(record.key));
     const auto refused_before = work.merged.refused;
     const auto put_back_before = work.records.size();
     const auto key = storage_.options.is_satellite ? record.key : core::Bytes{};
@@ -418,6 +420,7 @@ void Merger::merge_loaded_slice(Work work) {
     if (work.merged.refused > refused_before) {
       work.merged.incomplete.add(collection);
       storage_.refused_origins.note(head);
+      sweeper_.on_refused(repaired);
     } else if (work.records.size() == put_back_before) {
       storage_.origins.note(head);
       if (!key.empty()) note_difference(work.merged, storage_.records, key, head);

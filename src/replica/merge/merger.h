@@ -39,11 +39,11 @@
 
 #include "core/time.h"
 #include "ports/store.h"
-#include "replica/merge/key_filter.h"
 #include "replica/merge/merge_decision.h"
 #include "replica/state/clock.h"
 #include "replica/state/disk_admission.h"
 #include "replica/state/storage.h"
+#include "replica/write/key_filter.h"
 #include "replica/write/local_writer.h"
 #include "replica/write/sweeper.h"
 #include "replica/write/transaction.h"

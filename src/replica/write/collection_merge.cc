@@ -122,7 +122,7 @@ void Collection::journal_expired(core::BytesView key, const core::Record& dead,
   auto ttl = open_.record_at(ender);
   // A host that returns from an absence would have kept the write, had the members a longer TTL.
   const bool knows_ttl =
-      stability.is_of_absent_or_left(write) && transaction_.sweeper().has_stored_ttls();
+      stability.is_of_absent_or_left(write) && transaction_.sweeper().has_stored_ttls(key_);
   const bool is_unheard = !knows_ttl && is_ttl_in_doubt(stability, split, dead);
   // The write was accepted after the key had expired, by a host that did not know the TTL.
   const bool is_late = write.hlc >= crdt::End::of(ttl.head).final_at;

@@ -19,6 +19,7 @@
 #include "replica/state/clock.h"
 #include "replica/state/range_loader.h"
 #include "replica/state/storage.h"
+#include "replica/write/key_filter.h"
 #include "replica/write/key_sweep.h"
 #include "replica/write/local_writer.h"
 #include "replica/write/transaction.h"
@@ -75,12 +76,13 @@ class Sweeper {
   // members' TTLs, which may be longer. They are in its tree meanwhile, and must not be sent.
   bool awaits_ttls() const { return awaits_ttls_; }
   // A repair under this horizon has fetched all records of a current member.
-  void on_ttls_fetched(core::Hlc horizon, bool had_free_space) {
-    ttls_fetched_at_ = horizon;
-    if (had_free_space) ttls_stored_at_ = horizon;
+  void on_ttls_fetched(core::Hlc horizon) { ttls_fetched_at_ = horizon; }
+  // This node has refused records of these keys in a repair. A value carries its own TTL.
+  void on_refused(const KeyFilter& keys) { refused_.add(keys); }
+  // Whether this node has certainly stored the members' TTLs for the key with this base record.
+  bool has_stored_ttls(core::BytesView base) const {
+    return has_fetched_ttls() && !refused_.may_have(base);
   }
-  // A disk that was low during that repair may have refused a value that carries its own TTL.
-  bool has_stored_ttls() const { return ttls_stored_at_ == storage_.stability.horizon(); }
 
   // Whether more expired keys are overdue for a sweep than have been visited.
   void set_has_backlog(bool has_backlog);
@@ -143,7 +145,7 @@ class Sweeper {
   bool is_listing_ = false;
   bool awaits_ttls_ = false;  // The keys that wait are not in `jobs_` either.
   std::optional<core::Hlc> ttls_fetched_at_;
-  std::optional<core::Hlc> ttls_stored_at_;
+  KeyFilter refused_;  // Since the start. A key too many costs only an entry in the journal.
   std::uint64_t stub_bound_ms_ = 0;
   bool has_backlog_ = false;
   std::size_t debt_steps_ = 0;
