@@ -199,10 +199,13 @@ TEST_CASE_FIXTURE(Shop, "a full host repeats its first repair after a return unt
     if (is_aborted) *message = reconcile::Abort{reply->session};
   };
   begin_return();
-  fleet.run_for(5min);  // This outlasts the retries of an early purge.
+  fleet.run_for(4min);  // This outlasts the retries of an early purge.
+  const auto early_downloads = downloads.size();
+  fleet.run_for(3min);
+  CHECK(downloads.size() <= early_downloads + 5);
   REQUIRE_FALSE(hgetall(office).contains("b"));
   fleet.alter_frame = {};
-  fleet.run_for(1min);
+  fleet.run_for(5min);  // The backoff for the wasted bytes is much longer.
   CHECK(hgetall(office).contains("b"));
 }
 
