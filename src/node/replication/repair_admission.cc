@@ -164,7 +164,7 @@ RepairFacts Sessions::facts_of(core::NodeId peer, const gossip::Heartbeat& their
                     .rumours = rumours_.facts_of(peer)};
   // Only the side that opens a repair can tell whether the missing records would fit. A node that
   // is short of space therefore opens one before it backs off.
-  if (state_of(peer).backoff.must_open()) facts.backoff = {};
+  if (state_of(peer).backoff.must_open(clock_.instant())) facts.backoff = {};
   return facts;
 }
 

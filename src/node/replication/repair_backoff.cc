@@ -15,6 +15,7 @@ constexpr core::Duration transient_problem_age = 30s;
 // For a problem whose end the node cannot see, such as a peer that sends corrupt records.
 constexpr core::Duration backoff_most = 10min;
 constexpr core::Duration backoff_without_space_most = 24h;
+constexpr core::Duration turn_interval_least = 15s;
 
 }
 
@@ -39,6 +40,22 @@ void RepairBackoff::on_problem(SyncProblem problem, core::Instant now) {
   problem_ = problem;
   last_met_at_ = now;
   is_stalled_ = problem != SyncProblem::no_space_there && problem != SyncProblem::refused_there;
+}
+
+bool RepairBackoff::must_open(core::Instant now) const {
+  return problem_ == SyncProblem::no_space && !has_opened_ && now >= next_turn_at_.value_or(now);
+}
+
+void RepairBackoff::set_opened(bool has_opened) {
+  has_opened_ = has_opened;
+  next_turn_at_.reset();
+}
+
+void RepairBackoff::postpone_turn(core::Instant now) {
+  has_opened_ = false;
+  if (now < next_turn_at_.value_or(now)) return;  // The repair had another cause.
+  turn_interval_ = std::clamp(2 * turn_interval_, turn_interval_least, backoff_without_space_most);
+  next_turn_at_ = now + turn_interval_;
 }
 
 core::Duration RepairBackoff::wait_for(Changes changes, core::Instant now) const {

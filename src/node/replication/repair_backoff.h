@@ -45,8 +45,11 @@ class RepairBackoff {
   void retry() { is_retrying_ = true; }
   // Only the initiator can tell whether a backlog is smaller than the data that it replaces, so a
   // node that is low on disk space opens one repair itself before backing off.
-  bool must_open() const { return problem_ == SyncProblem::no_space && !has_opened_; }
-  void set_opened(bool has_opened) { has_opened_ = has_opened; }
+  bool must_open(core::Instant now) const;
+  void set_opened(bool has_opened);
+  // This node has opened a repair, and needs another turn unless that one finishes. Each wastes a
+  // whole download, so the interval between these turns doubles, up to a day.
+  void postpone_turn(core::Instant now);
   bool is_retrying() const { return is_retrying_; }
   // Like retry(), but also resets the backoff.
   void reset() { *this = {}; }
@@ -68,6 +71,8 @@ class RepairBackoff {
   core::Instant last_met_at_{};
   bool is_retrying_ = false;
   bool has_opened_ = false;
+  std::optional<core::Instant> next_turn_at_;
+  core::Duration turn_interval_{};
   // Since then, one repair after another was needed for a missed change.
   std::optional<core::Instant> missing_since_;
   // The rest describes the last repair.

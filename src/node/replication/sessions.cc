@@ -394,10 +394,14 @@ void Sessions::on_probe_reply(core::NodeId peer, const reconcile::ProbeReply& re
                               bool was_open) {
   using reconcile::Verdict;
   // This node has had its turn to open a repair: see facts_of(). But if it sends nothing until one
-  // has fetched everything, it keeps its turn, or its writes could wait for hours.
-  const bool keeps_turn = reconcile_.local_state().must_fetch_first && reply.is_current;
-  if (reply.verdict == Verdict::differ || reply.verdict == Verdict::behind)
-    peers_[peer].backoff.set_opened(!keeps_turn);
+  // has fetched everything, it gets more turns, or one failure could hold its writes for hours.
+  if (reply.verdict == Verdict::differ || reply.verdict == Verdict::behind) {
+    if (reconcile_.local_state().must_fetch_first && reply.is_current) {
+      peers_[peer].backoff.postpone_turn(clock_.instant());
+    } else {
+      peers_[peer].backoff.set_opened(true);
+    }
+  }
   // The peer backs off on behalf of both sides, because only it can tell when its problem ends.
   const bool is_peer_stalled = reply.verdict == Verdict::stalled;
   if (is_peer_stalled) peers_[peer].backoff.on_peer_stalled(clock_.instant());
@@ -500,7 +504,7 @@ void Sessions::perform(reconcile::Send&& send) {
   if (probe != nullptr) {
     const auto& backoff = state_of(send.peer).backoff;
     // The peer may be backing off, too, and would refuse an ordinary probe.
-    probe->is_retry = backoff.is_retrying() || backoff.must_open();
+    probe->is_retry = backoff.is_retrying() || backoff.must_open(clock_.instant());
     proofs_.on_probe(send.peer, CoverageProofs::Role::initiator, *probe);
   }
   out_.immediately(SendFrame{send.peer, {clock_.hlc(), StreamBody{std::move(send.message)}}});

@@ -259,6 +259,25 @@ TEST_CASE("a missed write ends a long backoff, unless writes are missed again an
   CHECK(backoff.wait_for({.newest_missed = fresh()}, now) == 10min);
 }
 
+TEST_CASE("the turns to repeat an unfinished repair become rarer, down to one a day") {
+  RepairBackoff backoff;
+  core::Instant now{};
+  backoff.on_problem(SyncProblem::no_space, now);
+  const auto turns_within = [&](core::Duration period) {
+    int turns = 0;
+    for (const auto end = now + period; now < end; now += 5s) {
+      if (backoff.must_open(now)) ++turns;
+      backoff.postpone_turn(now);  // Repairs with other causes change nothing.
+    }
+    return turns;
+  };
+  CHECK(turns_within(1min) == 3);
+  CHECK(turns_within(24h) == 10);
+  CHECK(turns_within(72h) == 3);
+  backoff.set_opened(false);  // Space has been freed.
+  CHECK(backoff.must_open(now));
+}
+
 TEST_CASE("a repair pushes a backlog to a tight disk only if it can fit") {
   for (const auto free_bytes : {15'000'000U, 10'010'000U}) {
     constexpr auto missed = 300U;
