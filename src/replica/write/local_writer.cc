@@ -97,8 +97,7 @@ void LocalWriter::store_own(RecordTable::Pin pin, core::Record&& record, bool is
   const auto sibling_keys =
       is_write && !core::is_element(key) ? records_.siblings().of(key) : std::vector<core::Bytes>{};
   // TTL records never conflict, but has_unsent_ttl() must know which changes they have replaced.
-  const bool is_new_ttl = core::is_ttl_record(key) && !record.head.is_amended();
-  if (is_write || is_new_ttl) {
+  if (is_write || (!record.head.is_amended() && core::is_ttl_record(key))) {
     seen_.clear();
     const auto see = [&](const ports::ReadResult& stored) {
       if (stored.presence == ports::Presence::found) seen_.push_back(&stored.record);
