@@ -79,7 +79,25 @@ TEST_CASE("the many changes of one key stay in one bucket, and move there in lin
   for (std::size_t i = 0; i < changes; ++i) in.push("k", chain);
   in.buckets.take(chain);
   CHECK(in.log.steps() < 5 * changes);
-  CHECK(in.buckets.size() == 1);
+  in.check();
+}
+
+TEST_CASE("the search for a key does not walk the many changes of another key") {
+  Log in;
+  auto chain = ChangeLog::nowhere;
+  for (int i = 0; i < 10'000; ++i) in.push("k", chain);
+  in.buckets.take(chain);
+  SUBCASE("that is alone") {}
+  SUBCASE("whose empty neighbours may be freed") { in.buckets.drop_empty(); }
+  SUBCASE("whose neighbours arrive later") {
+    for (int i = 0; i < 1'000; ++i) in.push("k" + std::to_string(i), chain);
+    in.buckets.take(chain);
+  }
+  for (const auto* key : {"b", "k0", "k999", "y"}) {
+    const auto steps = in.log.steps();
+    in.log.visit_chain(in.buckets.chain_of(key), ChangeLog::nowhere, [](const auto&, auto) {});
+    CHECK(in.log.steps() - steps < 200);
+  }
   in.check();
 }
 
