@@ -9,13 +9,13 @@
 namespace starling::merkle {
 namespace {
 
-// A bucket holds up to twice this number of changes, and takes about as much memory as one of them.
+// A bucket is halved if it has more changes. That is checked after this many new ones, so a bucket
+// of several keys never has more than three times as many.
 constexpr std::size_t bucket_changes = 64;
+// A key with more changes gets a bucket of its own, so that searches for other keys skip them.
+constexpr std::size_t shared_key_changes_max = bucket_changes / 2;
 
-// All changes of a key share a bucket. If they are many, it is examined only when it has doubled.
-std::size_t free_beside(std::ptrdiff_t changes) {
-  return std::max(static_cast<std::size_t>(changes), bucket_changes);
-}
+core::Bytes successor_of(core::BytesView key) { return core::Bytes{key} + '\0'; }
 
 }
 
@@ -36,18 +36,25 @@ void ChangeBuckets::take(ChangeLog::Offset& chain) {
 
 void ChangeBuckets::halve(Buckets::iterator at) {
   auto& bucket = at->second;
+  bucket.free = bucket_changes;
+  const auto next = std::next(at);
+  if (next != buckets_.end() && next->first == successor_of(at->first)) return;  // It has one key.
   std::vector<core::BytesView> keys;
   log_.visit_chain(bucket.chain, ChangeLog::nowhere,
                    [&](const Change& change, auto) { keys.push_back(change.key); });
+  if (keys.size() <= bucket_changes) return;
   std::ranges::sort(keys);
-  // The second half begins at the median, unless that would leave the first one empty.
-  const auto same = std::ranges::equal_range(keys, keys[keys.size() / 2]);
-  const auto middle = same.begin() == keys.begin() ? same.end() : same.begin();
-  bucket.free = free_beside(middle - keys.begin());
-  if (middle == keys.end()) return;
-  const Bucket second{.chain = log_.divide(bucket.chain, *middle),
-                      .free = free_beside(keys.end() - middle)};
-  buckets_.emplace_hint(std::next(at), *middle, second);
+  const auto median = keys[keys.size() / 2];
+  divide_at(median);
+  const auto same = std::ranges::equal_range(keys, median);
+  if (same.size() > shared_key_changes_max) divide_at(successor_of(median));
+}
+
+void ChangeBuckets::divide_at(core::BytesView key) {
+  const auto at = std::prev(buckets_.upper_bound(key));
+  if (at->first == key) return;
+  const Bucket second{.chain = log_.divide(at->second.chain, key), .free = bucket_changes};
+  buckets_.emplace_hint(std::next(at), key, second);
 }
 
 ChangeLog::Offset ChangeBuckets::chain_of(core::BytesView key) const {
@@ -60,11 +67,17 @@ void ChangeBuckets::visit_chains(const core::Range& range,
   for (; at != buckets_.end() && at->first < range.end; ++at) visitor(at->second.chain);
 }
 
-// The range of a freed bucket falls to the one before it.
+// The range of a freed bucket falls to the one before it. That one must be empty too, or a key with
+// many changes would share its bucket again.
 void ChangeBuckets::drop_empty() {
-  std::erase_if(buckets_, [this](const auto& entry) {
-    return !entry.first.empty() && !log_.is_kept(entry.second.chain);
-  });
+  const auto is_empty = [this](auto at) { return !log_.is_kept(at->second.chain); };
+  for (auto at = std::next(buckets_.begin()); at != buckets_.end();) {
+    if (is_empty(at) && is_empty(std::prev(at))) {
+      at = buckets_.erase(at);
+    } else {
+      ++at;
+    }
+  }
 }
 
 }

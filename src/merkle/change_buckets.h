@@ -34,18 +34,20 @@ class ChangeBuckets {
   // Visits the chains of the buckets that overlap `range`.
   void visit_chains(const core::Range& range,
                     const std::function<void(ChangeLog::Offset)>& visitor) const;
-  // Frees the buckets whose changes the log has dropped.
+  // Joins adjacent buckets whose changes the log has dropped.
   void drop_empty();
   std::size_t size() const { return buckets_.size(); }
 
  private:
   struct Bucket {
     ChangeLog::Offset chain;
-    std::size_t free;  // It is halved after this many more changes.
+    std::size_t free;  // Its length is checked after this many more changes.
   };
   using Buckets = std::map<core::Bytes, Bucket, std::less<>>;
 
   void halve(Buckets::iterator at);
+  // Makes `key` the first key of a bucket.
+  void divide_at(core::BytesView key);
 
   ChangeLog& log_;
   Buckets buckets_;  // By their first keys. There is always one for the empty key.
