@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include <string>
+
 #include "core/limits.h"
 #include "merkle/boundary.h"
 #include "support/heads.h"
@@ -145,6 +147,20 @@ TEST_CASE("the bytes of the tree grow with its leaves") {
   for (const auto& key : keys_of_level(0, 100)) split(tree, key, {});
   CHECK(tree.bytes() > empty + 100 * sizeof(LeafIndex::Subtree));
   CHECK(tree.bytes() < empty + 100 * 250);
+}
+
+TEST_CASE("the bytes of the tree include its buckets, until they are freed") {
+  LeafIndex tree;
+  const auto empty = tree.bytes();
+  const auto prefix = "u" + std::string(4'000, 'k');
+  for (int i = 0; i < 1'000; ++i) {
+    tree.add({}, {prefix + std::to_string(i), std::nullopt, std::nullopt, {}});
+  }
+  tree.visit_changes_of(prefix, ChangeLog::nowhere, [](const auto&, auto) {});
+  CHECK(tree.bytes() > empty + 5 * prefix.size());
+  while (!tree.changes().is_empty()) tree.changes().drop_oldest();
+  tree.drop_empty_buckets();
+  CHECK(tree.bytes() == empty);
 }
 
 }
