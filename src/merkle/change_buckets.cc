@@ -17,6 +17,9 @@ constexpr std::size_t shared_key_changes_max = bucket_changes / 2;
 
 core::Bytes successor_of(core::BytesView key) { return core::Bytes{key} + '\0'; }
 
+// A node of the map, with its links, and the key.
+std::size_t bytes_of_bucket(core::BytesView first_key) { return 112 + first_key.size(); }
+
 }
 
 ChangeBuckets::ChangeBuckets(ChangeLog& log) : log_{log} {
@@ -55,6 +58,7 @@ void ChangeBuckets::divide_at(core::BytesView key) {
   if (at->first == key) return;
   const Bucket second{.chain = log_.divide(at->second.chain, key), .free = bucket_changes};
   buckets_.emplace_hint(std::next(at), key, second);
+  bytes_ += bytes_of_bucket(key);
 }
 
 ChangeLog::Offset ChangeBuckets::chain_of(core::BytesView key) const {
@@ -73,6 +77,7 @@ void ChangeBuckets::drop_empty() {
   const auto is_empty = [this](auto at) { return !log_.is_kept(at->second.chain); };
   for (auto at = std::next(buckets_.begin()); at != buckets_.end();) {
     if (is_empty(at) && is_empty(std::prev(at))) {
+      bytes_ -= bytes_of_bucket(at->first);
       at = buckets_.erase(at);
     } else {
       ++at;

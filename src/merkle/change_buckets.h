@@ -37,6 +37,8 @@ class ChangeBuckets {
   // Joins adjacent buckets whose changes the log has dropped.
   void drop_empty();
   std::size_t size() const { return buckets_.size(); }
+  // An estimate, without the changes themselves.
+  std::size_t bytes() const { return bytes_; }
 
  private:
   struct Bucket {
@@ -51,6 +53,7 @@ class ChangeBuckets {
 
   ChangeLog& log_;
   Buckets buckets_;  // By their first keys. There is always one for the empty key.
+  std::size_t bytes_ = 0;
 };
 
 }

@@ -319,7 +319,8 @@ std::vector<core::Bytes> LeafIndex::take_outdated() {
 // to grow, and there is a node for each branch.
 std::size_t LeafIndex::bytes() const {
   const auto children_bytes = leaves_ * (sizeof(Child) + sizeof(std::uint64_t)) / 5 * 6;
-  return children_bytes + leaves_ / core::limits::branch_fanout_mean * sizeof(Node) + key_bytes_;
+  const auto nodes_bytes = leaves_ / core::limits::branch_fanout_mean * sizeof(Node);
+  return children_bytes + nodes_bytes + key_bytes_ + buckets_.bytes();
 }
 
 core::Range LeafIndex::leaf_of(core::BytesView key) const {
