@@ -11,6 +11,7 @@
 #include "core/assert.h"
 #include "core/limits.h"
 #include "merkle/boundary.h"
+#include "merkle/limits.h"
 
 namespace starling::merkle {
 
@@ -42,11 +43,6 @@ struct LeafIndex::Child : Subtree {
 namespace {
 
 constexpr int root_height = core::limits::tree_levels - 1;
-// After a longer walk, a chain moves to the buckets. Up to about half this length, moving it would
-// cost more than walking it for each of its boundaries.
-constexpr std::uint64_t steps_per_boundary_max = 4096;
-// The same for a search of one key, which may be repeated for every key in the chain.
-constexpr std::uint64_t steps_per_key_max = 256;
 
 // What a key takes besides the string itself.
 std::size_t heap_bytes(core::BytesView key) {
@@ -178,7 +174,7 @@ void LeafIndex::visit_changes_of(
   auto& leaf = leaf_with(key);
   const auto steps = changes_.steps();
   changes_.visit_chain(leaf.latest, since, visit_own);
-  if (changes_.steps() - steps > steps_per_key_max) buckets_.take(leaf.latest);
+  if (changes_.steps() - steps > limits::steps_per_key_max) buckets_.take(leaf.latest);
 }
 
 void LeafIndex::visit_changes_beside(core::BytesView key,
@@ -187,7 +183,7 @@ void LeafIndex::visit_changes_beside(core::BytesView key,
   const auto steps = changes_.steps();
   changes_.visit_chain(leaf.latest, ChangeLog::nowhere,
                        [&](const Change& change, auto) { visitor(change); });
-  if (changes_.steps() - steps > steps_per_boundary_max) buckets_.take(leaf.latest);
+  if (changes_.steps() - steps > limits::steps_per_boundary_max) buckets_.take(leaf.latest);
 }
 
 void LeafIndex::shorten_chains_of(core::BytesView key) {
@@ -215,7 +211,7 @@ void LeafIndex::split(core::BytesView boundary, std::uint64_t key_hash, const Su
   auto moved = right;
   const auto steps = changes_.steps();
   auto latest = changes_.divide(leaf.latest, boundary);
-  if (changes_.steps() - steps > steps_per_boundary_max) {
+  if (changes_.steps() - steps > limits::steps_per_boundary_max) {
     buckets_.take(leaf.latest);
     buckets_.take(latest);
   }
@@ -268,7 +264,7 @@ void LeafIndex::join(core::BytesView boundary) {
     } else {
       const auto steps = changes_.steps();
       before.latest = changes_.join(before.latest, joining.latest);
-      if (changes_.steps() - steps > steps_per_boundary_max) buckets_.take(before.latest);
+      if (changes_.steps() - steps > limits::steps_per_boundary_max) buckets_.take(before.latest);
       unsave(before);
       unsave(joining);
     }

@@ -15,6 +15,7 @@
 
 #include "core/limits.h"
 #include "core/prng.h"
+#include "merkle/limits.h"
 #include "support/heads.h"
 
 namespace starling::merkle::index_test {
@@ -83,6 +84,19 @@ class Replica {
     index.on_removed(key, stored->second);
     newest.erase(stored);
     heard_.erase(key);
+  }
+
+  // Makes the chain of changes beside `key` so long that it moves to buckets. The key that is
+  // written and deleted for this leaves no trace in any cut.
+  void crowd(const core::Bytes& key) {
+    const auto busy = key + 'x';
+    const auto head = testing::head_at(now_ms + 2'000);  // Later than any horizon.
+    for (std::uint64_t changes = 0; changes <= limits::steps_per_key_max; changes += 2) {
+      index.on_change(busy, std::nullopt, head);
+      index.on_removed(busy, head, head.stamp.hlc);
+    }
+    index.on_change(busy, std::nullopt, head);
+    index.on_removed(busy, head);
   }
 
   // Moves the horizon to any value, as other nodes may decide. A step is done in parts, with other
@@ -346,7 +360,13 @@ void step(Replica& replica, core::Prng& prng) {
   replica.hear(key, head);
 }
 
-void check_history(std::uint64_t seed, std::size_t steps, std::size_t cut_sums_bytes_max) {
+void crowded_step(Replica& replica, core::Prng& prng) {
+  if (prng.chance(1, 5)) replica.crowd(all_keys()[prng.below(all_keys().size())]);
+  step(replica, prng);
+}
+
+void check_history(std::uint64_t seed, std::size_t steps, std::size_t cut_sums_bytes_max,
+                   void (*take_step)(Replica&, core::Prng&) = step) {
   core::Prng prng{seed};
   Set loaded;
   for (auto count = prng.chance(1, 2) ? prng.below(all_keys().size()) : 0; count > 0; --count) {
@@ -356,7 +376,7 @@ void check_history(std::uint64_t seed, std::size_t steps, std::size_t cut_sums_b
     loaded.rbegin()->second.tombstone = prng.chance(1, 4);
   }
   Replica replica{cut_sums_bytes_max, loaded, core::Hlc::from_ms(start_ms - prng.below(10'000))};
-  for (std::size_t i = 0; i < steps; ++i) step(replica, prng);
+  for (std::size_t i = 0; i < steps; ++i) take_step(replica, prng);
   replica.pass_part(unbounded);
 
   replica.fill_sketch();
@@ -383,6 +403,18 @@ TEST_CASE("after any history every kept cut equals that of an index built from s
     check_history(seed, *rc::gen::inRange<std::size_t>(0, 1'500), 20'000);
   };
   CHECK(rc::check("every cut that is still kept is exact", in_little_memory));
+}
+
+TEST_CASE("every kept cut stays exact when changes move to buckets") {
+  Replica replica{ample_bytes};
+  const auto without_buckets = replica.index.tree_bytes();
+  replica.crowd(all_keys().front());
+  REQUIRE(replica.index.tree_bytes() > without_buckets);
+
+  const auto law = [](std::uint64_t seed) {
+    check_history(seed, *rc::gen::inRange<std::size_t>(0, 1'500), 16 * ample_bytes, crowded_step);
+  };
+  CHECK(rc::check("every cut is exact", law));
 }
 
 TEST_CASE("equal sets give equal trees, whatever the order") {
