@@ -379,6 +379,47 @@ TEST_CASE("a call brings the records of the next calls into memory") {
   CHECK(answer(host.get("b")) == "v");
 }
 
+// A satellite's download reads a hash with a name index in this way.
+TEST_CASE("fields that the node's own read has only asked for in advance do not refuse it") {
+  constexpr auto fields = 2 * core::limits::few_keys;
+  const auto key = core::encode_key("h");
+  const std::string value(starling::testing::large_value_bytes, 'v');
+  FakeHost host{1};
+  host.start();
+  REQUIRE(answer(host.call({key}, true, [&](RecordAccess& records) {
+            for (std::size_t at = 0; at < fields; ++at)
+              records.collection(key).put(crdt::Type::hash, {std::to_string(at), value});
+            return "OK";
+          })) == "OK");
+  for (const auto& [stored, record] : host.store.records) {
+    if (core::is_element(stored)) host.store.evicted.insert(stored);
+  }
+
+  host.answers_fetches = false;
+  LocalCall call;
+  call.reply_to = host.make_reply_to(++host.tickets);
+  call.reply_to.is_of_node = true;
+  call.keys = {key};
+  call.body = [&](RecordAccess& records) {
+    for (std::size_t at = 0; at < fields; ++at) {
+      if (const auto found = records.collection(key).find(crdt::Type::hash, std::to_string(at)))
+        return core::Bytes{found->value};
+    }
+    return core::Bytes{};
+  };
+  host.deliver(std::move(call));
+  REQUIRE_FALSE(host.reply_to(host.tickets));
+  for (int turn = 0; turn < 100 && !host.reply_to(host.tickets); ++turn) {
+    for (auto& fetch : std::exchange(host.unfetched, {})) {
+      // As if their values were too large for one fetch.
+      if (fetch.keys.size() > core::limits::few_keys) fetch.want = ports::Want::heads;
+      host.fetch_now(fetch);
+    }
+    host.pass(1ms);
+  }
+  CHECK(answer(host.reply_to(host.tickets)) == value);
+}
+
 TEST_CASE("a corrupt record is never returned, but can be overwritten") {
   FakeHost host{1};
   host.start();
