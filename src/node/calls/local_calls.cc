@@ -48,8 +48,10 @@ void drop_added_keys(LocalCall& call) {
 }
 
 // Walks over lists and streams ask for records that they may not need.
-bool may_be_read_ahead(const core::Bytes& key) {
+bool may_be_read_ahead(const LocalCall& call, const core::Bytes& key) {
   if (!core::is_element(key)) return false;
+  // So does a walk over a name index. The node's own reads end after a page, so they fit without.
+  if (call.reply_to.is_of_node && !call.is_write) return true;
   const auto kind = core::split_element(key).kind;
   return kind == core::Kind::item || kind == core::Kind::entry;
 }
@@ -223,7 +225,7 @@ void LocalCalls::supply(WaitingCall& call, replica::CacheMisses misses) {
   if (access_.needs_key_count()) return calls_.park(call, WaitReason::key_count);
   if (!call.reads_ahead) {
     std::erase_if(misses.keys, [&](const auto& key) {
-      return key != misses.first_key && may_be_read_ahead(key);
+      return key != misses.first_key && may_be_read_ahead(call, key);
     });
   }
   // A key that the call has waited for lacks its value.
@@ -396,8 +398,9 @@ bool LocalCalls::check_records(WaitingCall& call, const std::vector<core::Bytes>
   // small ones the caller has counted it with the keys.
   const auto counted = unasked_bytes_max + call.keys.size() * core::limits::read_key_bytes;
   const bool is_unasked = value_bytes == 0 && in_memory > counted;
+  const auto is_optional = [&](const core::Bytes& key) { return may_be_read_ahead(call, key); };
   if (refusal_reason == Refusal::too_large && call.reads_ahead &&
-      std::erase_if(call.keys, may_be_read_ahead) > 0) {
+      std::erase_if(call.keys, is_optional) > 0) {
     call.reads_ahead = false;
     wait_for_memory(call, value_bytes);
   } else if (refusal_reason) {
