@@ -293,4 +293,23 @@ with Cluster(count=1) as cluster:
         office.redis("DEL", *office.redis("KEYS", "user:*"))
         contains(output(office, 1, "kv", "import", office.folder / "export"), "stock:shop:a", "only the satellite shop")
         equal(len(office.redis("KEYS", "user:*")), 3000)
+
+with Cluster(count=1, settings={"resp.value_max": "2MiB"}) as cluster:
+    checks.nodes = office, shop = cluster.nodes[0], cluster.add("shop")
+    with checks.case("a value that is too large stops the download of a write prefix, and doctor's advice completes it"):
+        office.set_scope("shops", ["price:"], more=("--write", "stock:{name}:"))
+        office.redis("SET", "stock:s17:count", 7)
+        office.redis("SET", "stock:s17:photo", "v" * (MIB + 1))
+        invitation = office.satellite_invitation("shops", "--name", "s17")
+        contains(output(shop.start().wait_ready(), 2, "join", invitation), "a value above 1 MiB", "starling doctor")
+        contains(refusal(shop, "GET", "stock:s17:count"), "LOADING")
+        contains(output(shop, 1, "doctor"), "starling status names the key", "starling satellites remove NAME", "rename",
+                 "starling satellites invite SCOPE --name NAME", "starling join --keep-data INVITATION here")
+        contains(shop.cli("status").stdout, "'stock:s17:photo'")
+        output(office, 0, "satellites", "remove", "s17", "--yes")
+        wait_until(lambda: "accepted" in refusal(office, "RENAME", "stock:s17:photo", "photo"), 30, "the release of the prefix")
+        output(shop, 0, "join", "--keep-data", office.satellite_invitation("shops", "--name", "s17"))
+        output(shop, 0, "check")
+        equal([stock(shop), stock(office)], [{b"stock:s17:count": b"7"}] * 2)
+        equal(office.redis("STRLEN", "photo"), MIB + 1)
 checks.end()

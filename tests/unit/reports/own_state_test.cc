@@ -114,6 +114,15 @@ TEST_CASE("a download names the member that it waits for, before it asks for an 
   CHECK(report().uploads->lagging_member == "depot");
 }
 
+TEST_CASE("nobody is kept waiting for a download that a large value has stopped") {
+  auto from = in_sync();
+  from.node.satellite->state = State::catching_up;
+  from.node.uploads = satellite::UploadStatus{.loading = {"stock:s17:"}};
+  CHECK_FALSE(satellite_status(from.node, *from.daemon.upstream).needs_operator);
+  from.node.uploads->problem = satellite::UploadStatus::Problem::oversized;
+  CHECK(satellite_status(from.node, *from.daemon.upstream).needs_operator);
+}
+
 TEST_CASE("a refusal that cannot end by itself fails immediately") {
   using enum satellite::Refusal;
   for (const auto refusal : {removed, copied, name_taken, expired, revoked, spent, bad_name}) {
