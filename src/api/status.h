@@ -100,7 +100,7 @@ struct Uploads {
 struct SatelliteStatus {
   Code<MirrorState> state{};
   std::string why_not_in_sync{};       // A clause for people; empty if it is in sync.
-  bool needs_operator = false;         // It has no link, and waiting will not change that.
+  bool needs_operator = false;         // It cannot link or download, and waiting will not help.
   std::string refusal{};               // By a member: "removed", "copied", ..., or "none".
   std::string name{};                  // Under which the members know it.
   std::optional<std::string> scope{};  // Null until it has reached an upstream.

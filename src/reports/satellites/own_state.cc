@@ -159,6 +159,10 @@ bool is_waiting_for_member(const node::Status& status) {
   return status.satellite->loading == status.uploads->loading;
 }
 
+bool has_oversized_value(const node::Status& status) {
+  return status.uploads && status.uploads->problem == satellite::UploadStatus::Problem::oversized;
+}
+
 // Empty if it is in sync.
 std::string why_not_in_sync(const node::Status& status, const ConnectionStatus& connection) {
   const auto& mirror = status.satellite.value();
@@ -166,8 +170,7 @@ std::string why_not_in_sync(const node::Status& status, const ConnectionStatus& 
     case MirrorStatus::State::offline:
       return why_offline(connection);
     case MirrorStatus::State::catching_up:
-      if (status.uploads && status.uploads->problem == satellite::UploadStatus::Problem::oversized)
-        return oversized_cause;
+      if (has_oversized_value(status)) return oversized_cause;
       if (is_waiting_for_member(status)) {
         return fmt::format("it is waiting until {} has caught up with the member {}",
                            connection.upstream_name, status.uploads->lagging);
@@ -379,7 +382,8 @@ api::SatelliteStatus satellite_status(const node::Status& status,
   api::SatelliteStatus report{
       .state = static_cast<api::MirrorState>(mirror.state),
       .why_not_in_sync = why_not_in_sync(status, connection),
-      .needs_operator = !is_linked && remedy_for(connection, mirror).needs_operator,
+      .needs_operator =
+          is_linked ? has_oversized_value(status) : remedy_for(connection, mirror).needs_operator,
       .refusal = std::string{satellite::word_of(connection.failure.refusal)},
       .name = connection.name,
       .loading = mirror.loading,
