@@ -10,7 +10,7 @@ import sys
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
-from namespaces import Namespaces  # noqa: E402
+from namespaces import NETWORK, Namespaces  # noqa: E402
 from procedures import follow  # noqa: E402
 
 PAGE = "head-office.md"
@@ -93,6 +93,16 @@ def run(site):
         joined.result()
         other.cli(*meet, check=True)
         expect([moved, *shops], "kept", "moved")
+    with checks.case("the only running office gets a new address, and doctor's advice brings the shops back"):
+        moved.stop()
+        moved.address = f"{NETWORK}.14"
+        moved.set_address(moved.address, moved.gateway)
+        other.redis("DEL", "moved")
+        contains(moved.start().wait_running().cli("doctor").stdout, "no other member is reachable", "starling cluster meet ADDRESS",
+                 "on each of them instead, with this host's address, until it succeeds")
+        for one in shops:
+            wait_until(lambda: one.cli("cluster", "meet", moved.peer_address).returncode == 0, 30, f"a link of {one.name}", 0.2)
+        expect([moved, *shops], "kept")
 
 
 with Cluster(count=0, backend=Namespaces()) as network:
