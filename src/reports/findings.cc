@@ -227,7 +227,7 @@ void look_for_others(const Status& status, Findings& findings) {
   // After a restart, a hub may not know its role.
   if (membership::permanent_role(status.members.front().role) != membership::Role::spoke) {
     fix +=
-        "; if the members are behind NAT, run that command on one of them instead, with this "
+        "; if the members are behind NAT, run that command on each of them instead, with this "
         "host's address, until it succeeds";
   }
   // Anyone can cause a refusal, so the advice must not point to the refused host.
