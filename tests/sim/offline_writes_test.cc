@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -310,6 +311,67 @@ TEST_CASE_FIXTURE(Shop, "increments that expired offline are journaled if their 
   begin_return();
   REQUIRE(fleet.run_until([&] { return !fleet.host(shop).journal().records.empty(); }, 2min));
   CHECK(core::is_share(fleet.host(shop).journal().records.front().key));
+}
+
+// A number at the key itself, or in one of its fields.
+struct Counter : Shop {
+  void assign(std::size_t host, const core::Bytes& value) {
+    is_field ? hset(host, "n", value) : set(host, value);
+  }
+  void set_ttl(std::size_t host, std::chrono::milliseconds ttl) {
+    if (!is_field) return expire(host, ttl);
+    const auto end_ms = fleet.host(host).node_time().ms() + static_cast<std::uint64_t>(ttl.count());
+    call(host, [&](auto& records) { records.collection(key).amend_field("n", end_ms); });
+  }
+  void increment(std::size_t host) {
+    const auto amount = crdt::Decimal::from_integer(3);
+    call(host, [&](auto& records) {
+      auto& collection = records.collection(key);
+      is_field ? collection.add_to_field("n", amount) : collection.add(amount);
+    });
+  }
+  core::Bytes read(std::size_t host) { return is_field ? hgetall(host)["n"] : get(host); }
+  auto journaled_shares() {
+    return std::ranges::count_if(fleet.host(shop).journal().records,
+                                 [](const auto& lost) { return core::is_share(lost.key); });
+  }
+
+  bool is_field = false;
+};
+
+// The overwrite retires the record of the longer TTL, so the members purge it.
+TEST_CASE_FIXTURE(Counter, "increments that expired offline are journaled after an overwrite") {
+  SUBCASE("of a string") {}
+  SUBCASE("of a field") { is_field = true; }
+  assign(office, "5");
+  set_ttl(office, 1min);
+  disconnect();
+  increment(shop);
+  set_ttl(office, 1h);
+  assign(office, "7");
+  stay_away();
+  reconnect();
+  CHECK(read(office) == "7");
+  CHECK(journaled_shares() == 1);
+}
+
+TEST_CASE_FIXTURE(Counter, "increments are not journaled if their counter has simply expired") {
+  SUBCASE("on the members, too") {
+    assign(office, "5");
+    set_ttl(office, 1min);
+    disconnect();
+  }
+  SUBCASE("the members have never seen it, but use the same key") {
+    disconnect();
+    assign(shop, "5");
+    set_ttl(shop, 1min);
+    fleet.run_for(1s);
+    assign(office, "7");
+  }
+  increment(shop);
+  stay_away();
+  reconnect();
+  CHECK(journaled_shares() == 0);
 }
 
 TEST_CASE_FIXTURE(Shop, "after an interrupted transfer, a hash with an extended TTL is rescued") {
