@@ -38,6 +38,23 @@ bool is_ttl_in_doubt(const stability::Stability& stability, const core::ElementK
   return !history.was_received(write) && !history.began_during_absence(began, write.origin);
 }
 
+// Returns the live value with which another host has overwritten the number that this share adds
+// to. `ender` is the record by which the share has expired.
+std::optional<core::Record> overwrite_of(OpenKey& open, const core::ElementKey& share,
+                                         core::BytesView ender) {
+  const auto number = share.first_generation();
+  // The members cannot have changed the TTL of a value that they have never stored.
+  if (open.storage().stability.is_unseen(number)) return std::nullopt;
+  const bool is_string = share.kind == Kind::number;
+  // An overwrite of a field leaves the TTL record of its key alone.
+  if (!is_string && ender != core::encode_field_ttl(share.element, number)) return std::nullopt;
+  const auto key = is_string ? share.base : share.element;
+  const auto value = open.head_at(key);
+  if (!value || value->stamp <= number || !value->is_live(open.now_ms())) return std::nullopt;
+  if (value->stamp.origin == share.owner()) return std::nullopt;  // That is no conflict.
+  return open.record_at(key);
+}
+
 }
 
 std::optional<core::Bytes> Collection::ended_by(core::BytesView key, const core::Record& record) {
@@ -113,7 +130,7 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead,
   journal_expired(key, dead, ender);
 }
 
-// Ordinary expiry loses nothing. There are three exceptions.
+// Ordinary expiry loses nothing. There are four exceptions.
 void Collection::journal_expired(core::BytesView key, const core::Record& dead,
                                  core::BytesView ender) {
   const auto& stability = open_.storage().stability;
@@ -123,14 +140,18 @@ void Collection::journal_expired(core::BytesView key, const core::Record& dead,
   // A host that returns from an absence would have kept the write, had the members a longer TTL.
   const bool knows_ttl =
       stability.is_of_absent_or_left(write) && transaction_.sweeper().has_stored_ttls(key_);
-  const bool is_unheard = !knows_ttl && is_ttl_in_doubt(stability, split, dead);
+  const bool is_in_doubt = is_ttl_in_doubt(stability, split, dead);
+  const bool is_unheard = is_in_doubt && !knows_ttl;
   // The write was accepted after the key had expired, by a host that did not know the TTL.
   const bool is_late = write.hlc >= crdt::End::of(ttl.head).final_at;
   // The increment was added to a value that has lost a type conflict.
   const auto value = split.is_share ? split.first_generation() : core::Stamp{};
   const bool is_withdrawn = value.origin && ttl.head.expiry_ms == crdt::end_if_withdrawn(value);
-  if (!is_unheard && !is_late && !is_withdrawn) return;
-  if (core::holds(core::Guard::late_writes_journaled)) journal(key, dead, std::move(ttl));
+  if (!core::holds(core::Guard::late_writes_journaled)) return;
+  if (is_unheard || is_late || is_withdrawn) return journal(key, dead, std::move(ttl));
+  // Overwriting a number retires its TTL record, so the members may have purged a longer one.
+  if (!is_in_doubt || !split.is_share) return;
+  if (auto winner = overwrite_of(open_, split, ender)) journal(key, dead, *std::move(winner));
 }
 
 // An element that a SET or DEL has ended is a conflict only if that command had not seen it.
