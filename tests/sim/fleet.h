@@ -121,6 +121,8 @@ class Fleet : private Receiver, private Surroundings {
   // If set, these may change each message to the host `to` before it arrives.
   std::function<void(std::size_t to, node::Frame&)> alter_frame;
   std::function<void(std::size_t to, node::Datagram&)> alter_datagram;
+  // If set, this sees each line that a host logs.
+  std::function<void(std::size_t host, const core::Notice&)> watch_notice;
   std::vector<Write> writes;
   std::vector<Traffic> traffic;  // By host.
   std::uint64_t records_repaired = 0;
@@ -160,7 +162,9 @@ class Fleet : private Receiver, private Surroundings {
     published.emplace_back(host, std::move(message.text));
   }
   void on_restart_process(std::size_t host, const std::string& reason) override;
-  void on_notice(std::size_t, const core::Notice&) override {}
+  void on_notice(std::size_t host, const core::Notice& notice) override {
+    if (watch_notice) watch_notice(host, notice);
+  }
   void on_batch(std::size_t host, const ports::Batch& changes) override;
   void on_synced(std::size_t) override {}
   void on_event(std::size_t host, const node::Event& event) override {

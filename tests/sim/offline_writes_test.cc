@@ -9,7 +9,10 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <string>
+#include <string_view>
 #include <variant>
+#include <vector>
 
 #include "core/conflict_rules.h"
 #include "core/key.h"
@@ -30,8 +33,11 @@ constexpr std::size_t office = 0;
 constexpr std::size_t shop = 2;
 
 struct Shop {
-  Shop() {
-    fleet.found(3);
+  explicit Shop(std::size_t hosts = 3) : fleet{{.hosts = hosts, .forget_after = 60s}} {
+    fleet.watch_notice = [this](std::size_t host, const core::Notice& notice) {
+      if (notice.topic == "expiry") expiry_warnings[host].push_back(notice.text);
+    };
+    fleet.found(hosts);
     fleet.run_for(20s);
   }
 
@@ -125,8 +131,14 @@ struct Shop {
       CHECK(fleet.host(host).status()->counters.lost_below_horizon == 0);
     }
   }
+  void check_only_warning(std::size_t host, std::string_view beginning) {
+    CHECK(expiry_warnings.size() == 1);
+    REQUIRE(expiry_warnings[host].size() == 1);
+    CHECK(expiry_warnings[host].front().starts_with(beginning));
+  }
 
-  Fleet fleet{{.hosts = 3, .forget_after = 60s}};
+  std::map<std::size_t, std::vector<std::string>> expiry_warnings;  // By host.
+  Fleet fleet;
   const core::Bytes key = core::encode_key("cart");
 };
 
@@ -142,6 +154,7 @@ TEST_CASE_FIXTURE(Shop, "fields that expired offline return if the members have 
   REQUIRE(hgetall(shop).empty());
   reconnect();
   check_all_read({{"a", "new"}, {"b", "added"}});
+  CHECK(expiry_warnings.empty());
 }
 
 TEST_CASE_FIXTURE(Shop, "fields that expired offline return although the disk is low on space") {
@@ -355,6 +368,19 @@ TEST_CASE_FIXTURE(Counter, "increments that expired offline are journaled after 
   CHECK(journaled_shares() == 1);
 }
 
+TEST_CASE_FIXTURE(Counter, "KI-563: increments that expired offline are logged after a delete") {
+  set(office, "5");
+  expire(office, 1min);
+  disconnect();
+  increment(shop);
+  expire(office, 1h);
+  call(office, [&](auto& records) { records.erase(key); });
+  stay_away();
+  reconnect();
+  CHECK(get(office).empty());  // An expected failure.
+  check_only_warning(shop, "1 write ");
+}
+
 TEST_CASE_FIXTURE(Counter, "increments are not journaled if their counter has simply expired") {
   SUBCASE("on the members, too") {
     assign(office, "5");
@@ -482,6 +508,40 @@ void wait_for_members(Fleet& fleet, std::size_t count) {
   };
   REQUIRE(
       fleet.run_until([&] { return fleet.is_equal() && fleet.count(is_member) == count; }, 5min));
+}
+
+struct TwoShops : Shop {
+  static constexpr std::size_t writer = 3;
+  static constexpr std::size_t extender = 4;
+
+  TwoShops() : Shop{5} {}
+};
+
+TEST_CASE_FIXTURE(TwoShops, "KI-563: fields are logged if only an absent host has a longer TTL") {
+  hset(office, "a", "old");
+  expire(office, 1min);
+  wait_for_members(fleet, 5);
+  fleet.split(extender);
+  fleet.run_for(5s);
+  expire(extender, 1h);
+  fleet.run_for(5s);
+  fleet.kill(extender);
+  fleet.split(0);
+
+  fleet.split(writer);
+  fleet.run_for(5s);
+  hset(writer, "b", "added");
+  hset(writer, "c", "added");
+  fleet.run_for(1min);
+  move_horizon(fleet);
+
+  fleet.split(0);
+  wait_for_members(fleet, 4);
+  fleet.start(extender);
+  wait_for_members(fleet, 5);
+  CHECK_FALSE(hgetall(office).contains("b"));  // An expected failure.
+  CHECK(fleet.host(writer).journal().records.empty());
+  check_only_warning(writer, "2 writes ");
 }
 
 TEST_CASE("a host that has returned through an absent member rejoins the others") {
