@@ -149,8 +149,10 @@ class Collection {
   // Puts a record for which ended_by() has named `ender` into the journal, if that delete had not
   // seen it, or if it was lost to more than ordinary expiry (see journal_expired()).
   void journal_dead(core::BytesView key, const core::Record& dead, core::BytesView ender);
-  // Whether the record under this key, which ended_by() finds dead, was written during an absence,
-  // and has expired by a TTL that the members may have changed since.
+  // Whether this node is returning, and the record under this key, which ended_by() finds dead, was
+  // written during an absence and has expired before the members received it.
+  bool has_expired_unsent(core::BytesView dead);
+  // Whether, in addition, the members may have changed its TTL since.
   bool may_have_longer_ttl(core::BytesView dead);
   // A peer has withdrawn this element or share after a type conflict. The winner may have ended
   // here, or never have arrived, so clients may still read it. Call this before stage().

@@ -169,13 +169,22 @@ void Collection::journal_deleted(core::BytesView key, const core::Record& dead) 
   if (!core::has_seen(base, stamp)) journal(key, dead, std::move(base));
 }
 
-bool Collection::may_have_longer_ttl(core::BytesView dead) {
+bool Collection::has_expired_unsent(core::BytesView dead) {
+  const auto& stability = open_.storage().stability;
+  if (stability.is_current()) return false;
   const auto* const record = transaction_.hold_record(dead);
   if (record == nullptr) return false;
   const auto key = core::split_element(dead);
   if (!key.is_share && record->head.stamp <= entry_.floor) return false;  // Deleted, not expired.
-  return open_.storage().stability.is_of_absent_or_left(last_write_of(key, *record)) &&
-         is_ttl_in_doubt(open_.storage().stability, key, *record);
+  const auto write = last_write_of(key, *record);
+  return stability.is_of_absent_or_left(write) &&
+         !stability.membership_history().was_received(write);
+}
+
+bool Collection::may_have_longer_ttl(core::BytesView dead) {
+  const auto* const record = transaction_.hold_record(dead);
+  if (record == nullptr || !has_expired_unsent(dead)) return false;
+  return is_ttl_in_doubt(open_.storage().stability, core::split_element(dead), *record);
 }
 
 void Collection::replace_by_tombstone(core::BytesView key) {

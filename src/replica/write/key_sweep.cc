@@ -295,6 +295,7 @@ void KeySweep::remove_some() {
 
 void KeySweep::remove_dead(const core::Bytes& key, const core::Stamp& stamp) {
   collection_.journal_if_dead(key);
+  if (collection_.has_expired_unsent(key)) ++progress_.expired_unsent;
   if (core::is_share(key)) return transaction_.remove(key, {});
   if (stamp <= entry_.floor) return transaction_.remove(key, entry_.floor);
   // The element has expired. If it was written during an absence, the members may still hold an

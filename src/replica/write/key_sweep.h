@@ -17,9 +17,10 @@ struct SweepProgress {
   core::Bytes removed_to{};
   std::uint64_t dead_weight_before = 0;  // In the metadata, when the removal began.
   std::uint64_t dead_weight_left = 0;
-  bool may_await_ttl = false;       // See Sweeper::awaits_ttls.
-  bool awaits_ttl = false;          // The removal has left some elements, and must be repeated.
-  std::uint64_t stub_bound_ms = 0;  // See Sweeper::stub_bound_ms.
+  bool may_await_ttl = false;        // See Sweeper::awaits_ttls.
+  bool awaits_ttl = false;           // The removal has left some elements, and must be repeated.
+  std::uint64_t expired_unsent = 0;  // Removed in this step: see Sweeper::report_expired_unsent.
+  std::uint64_t stub_bound_ms = 0;   // See Sweeper::stub_bound_ms.
   core::Bytes stubbed_to{};
   std::uint64_t head_bytes = 0;     // Of the ended records before `stubbed_to`, as stubs.
   std::uint64_t payloads_left = 0;  // The part of them that may only be dropped later.

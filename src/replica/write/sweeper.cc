@@ -1,5 +1,7 @@
 #include "replica/write/sweeper.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -123,8 +125,27 @@ bool Sweeper::may_await_ttls() const {
   return !storage_.stability.is_current() && !has_fetched_ttls();
 }
 
+// The report waits for all sweeps of a return, so that it takes one line.
+bool Sweeper::is_report_due() const {
+  return expired_unsent_ > 0 && !may_await_ttls() && !awaits_ttls_ && !is_behind();
+}
+
+// A longer TTL may be on a host that is still absent, or may have been purged. Nothing here tells
+// that from ordinary expiry, so journaling these writes would bury the real conflicts.
+void Sweeper::report_expired_unsent() {
+  const auto count = std::exchange(expired_unsent_, 0);
+  storage_.notice(
+      core::Severity::warning, "expiry",
+      fmt::format("{} {} to collections or counters expired while this host was removed, and never "
+                  "reached the members; this is normal, unless another host extended the TTL "
+                  "meanwhile, for example one that is still absent (see starling status); in that "
+                  "case, repeat the writes",
+                  count, count == 1 ? "write" : "writes"));
+}
+
 std::optional<core::Instant> Sweeper::next_deadline() const {
   if (storage_.is_renewing()) return std::nullopt;
+  if (is_report_due()) return clock_.next_turn();
   if (may_search() || has_new_roster() || is_wait_for_ttls_over()) return clock_.next_turn();
   if (queue_.empty()) {
     auto next = writer_waits_.next_deadline();
@@ -150,6 +171,7 @@ void Sweeper::on_time() {
     awaits_ttls_ = false;
     must_search_ = true;
   }
+  if (is_report_due()) report_expired_unsent();
   if (may_search()) search();
   for (std::uint64_t rows = 0; rows < limits::sweep_rows_per_turn;) {
     if (queue_.empty() || must_wait()) return;
@@ -212,6 +234,7 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   if (!entry.sweep.is_removing()) job.since = clock_.instant();
   auto waiting = keeps_waiting ? std::vector<Continuation>{} : std::exchange(job.waiting, {});
   transaction_.commit();
+  expired_unsent_ += std::exchange(progress.expired_unsent, 0);
   stepped_at_ = clock_.instant();
   if (debt_steps_ > 0) --debt_steps_;
   if (!waiting.empty()) --awaited_;

@@ -117,6 +117,8 @@ class Sweeper {
   bool has_fetched_ttls() const { return ttls_fetched_at_ == storage_.stability.horizon(); }
   bool may_await_ttls() const;
   bool is_wait_for_ttls_over() const { return awaits_ttls_ && !may_await_ttls(); }
+  bool is_report_due() const;
+  void report_expired_unsent();
   // Returns the number of rows that it has used.
   std::uint64_t step(Jobs::iterator at);
   void requeue(Jobs::iterator at, std::uint64_t rows, bool is_refused);
@@ -146,6 +148,7 @@ class Sweeper {
   bool awaits_ttls_ = false;  // The keys that wait are not in `jobs_` either.
   std::optional<core::Hlc> ttls_fetched_at_;
   KeyFilter refused_;  // Since the start. A key too many costs only an entry in the journal.
+  std::uint64_t expired_unsent_ = 0;  // Removed since the last report.
   std::uint64_t stub_bound_ms_ = 0;
   bool has_backlog_ = false;
   std::size_t debt_steps_ = 0;
