@@ -22,14 +22,26 @@ constexpr std::uint64_t small_disk_bytes = 500'000;  // The reserve is 100,000.
 constexpr std::size_t old_keys = 20;
 
 enum class Garbage { tombstones, expired_values };
+enum class Paths { all, only_to_host_0 };
 
 struct SmallDisks {
-  SmallDisks(FleetOptions options, std::initializer_list<std::size_t> small) : fleet{options} {
+  SmallDisks(FleetOptions options, std::initializer_list<std::size_t> small,
+             Paths paths = Paths::all)
+      : fleet{options} {
+    if (paths == Paths::only_to_host_0) block_paths_around_host_0();
     fleet.found(options.hosts);
     fleet.run_for(1min);
     for (const auto host : small) fleet.host(host).set_disk_size(small_disk_bytes);
     for (std::size_t key = 0; key < old_keys; ++key) fleet.write(0, key);
     fleet.run_for(10s);
+  }
+  void block_paths_around_host_0() {
+    for (std::size_t from = 1; from < fleet.size(); ++from) {
+      for (std::size_t to = from + 1; to < fleet.size(); ++to) {
+        fleet.network().block(from, to);
+        fleet.network().block(to, from);
+      }
+    }
   }
   node::Status status(std::size_t host) {
     return *fleet.host(host).status(node::Node::Members::none);
@@ -98,6 +110,9 @@ struct SmallDisks {
   void check_recovery_with_ki_335() {
     wait_for_recovery(30min);
     CHECK(hosts_with_unsent_writes() > 0);
+    apply_unsent_writes_and_audit();
+  }
+  void apply_unsent_writes_and_audit() {
     for (std::size_t host = 0; host < fleet.size(); ++host) {
       // Each call applies one chunk.
       for (int call = 0; call < 4; ++call) {
@@ -235,8 +250,117 @@ TEST_CASE("the only hub of a VPN recovers when it is full") {
   disks.wait_for_recovery(30min);
 }
 
+// A VPN in which the office and each of three shops can dial each other. The shops have never
+// reached each other, and the last one is off now.
+struct Vpn : SmallDisks {
+  enum class Roles { none, of_office, of_all };  // With the second, the shops become hubs.
+
+  explicit Vpn(Roles roles)
+      : SmallDisks{{.hosts = 4,
+                    .hubs = roles == Roles::none ? 0U : 1U,
+                    .configures_spokes = roles == Roles::of_all,
+                    .keep_deletes = 24h},
+                   {0},
+                   Paths::only_to_host_0} {
+    fleet.run_for(65min);
+    fleet.kill(3);
+    fill(0, 1, Garbage::tombstones);
+  }
+
+  const core::NodeId office = fleet.host(0).id();
+};
+
+Vpn::Roles each_incomplete_roles() {
+  auto roles = Vpn::Roles::none;
+  SUBCASE("no host has a role") {}
+  SUBCASE("only the office has one") { roles = Vpn::Roles::of_office; }
+  return roles;
+}
+
+TEST_CASE("a full office whose shops have never met recovers, and merges what it has refused") {
+  Vpn vpn{each_incomplete_roles()};
+  auto& fleet = vpn.fleet;
+  fleet.run_for(30s);
+  fleet.host(0).set_disk_size(fleet.host(0).bytes_used() + 40'000);
+  fleet.run_for(5s);
+  vpn.write_live(1, 30);
+  vpn.write_live(2, 30);
+  fleet.run_for(1min);
+  fleet.start(3);
+  vpn.check_recovery();
+  CHECK(fleet.host(0).id() == vpn.office);
+}
+
+// The office has stored some of the writes, so KI-335 applies.
+TEST_CASE("a full office whose shops have never met leaves no more rescue lists than with roles") {
+  const auto rescue_lists_with = [](Vpn::Roles roles) {
+    Vpn vpn{roles};
+    vpn.write_live(1, 100);
+    vpn.write_live(2, 100);
+    vpn.delete_old_keys(2);
+    vpn.fleet.start(3);
+    vpn.wait_for_recovery(30min);
+    CHECK(vpn.fleet.host(0).id() == vpn.office);
+    const auto lists = vpn.hosts_with_unsent_writes();
+    vpn.apply_unsent_writes_and_audit();
+    return lists;
+  };
+  const auto without_roles = rescue_lists_with(Vpn::Roles::none);
+  const auto with_roles = rescue_lists_with(Vpn::Roles::of_all);
+  CHECK(without_roles <= with_roles);
+}
+
+// The shops that were removed before it can return only through the office.
+TEST_CASE("the last shop of a full office does not remove it, even after a restart") {
+  Vpn vpn{each_incomplete_roles()};
+  auto& fleet = vpn.fleet;
+  fleet.start(3);
+  for (std::size_t shop = 1; shop < fleet.size(); ++shop) vpn.write_live(shop, 60);
+  REQUIRE(fleet.run_until([&] { return fleet.host(0).node().roster().size() == 2; }, 30min));
+  for (std::size_t shop = 1; shop < fleet.size(); ++shop) {
+    if (!fleet.host(0).node().roster().contains(fleet.host(shop).id())) continue;
+    fleet.kill(shop);
+    fleet.start(shop);
+  }
+  vpn.wait_for_recovery(30min);
+  CHECK(fleet.host(0).id() == vpn.office);
+  vpn.apply_unsent_writes_and_audit();
+}
+
+// Once the link is back, they remove the full member, and no write ends up on a rescue list.
+TEST_CASE("a full member does not remove two healthy ones while the link between them is down") {
+  auto paths = Paths::all;
+  SUBCASE("it has worked, but not for over an hour") {}
+  SUBCASE("it has never worked, but the cluster is new") { paths = Paths::only_to_host_0; }
+  SmallDisks disks{{.hosts = 3, .keep_deletes = 24h}, {0}, paths};
+  auto& fleet = disks.fleet;
+  if (paths == Paths::all) {
+    disks.block_paths_around_host_0();
+    for (const std::size_t host : {1U, 2U}) {
+      fleet.kill(host);
+      fleet.start(host);
+    }
+    fleet.run_for(65min);
+  }
+  fleet.kill(2);
+  disks.fill(0, 1, Garbage::tombstones);
+  disks.write_live(1, 100);
+  fleet.start(2);
+  fleet.run_for(25min);
+  REQUIRE(disks.is_full(0));
+  for (std::size_t host = 0; host < fleet.size(); ++host)
+    CHECK(fleet.host(host).node().roster().forgotten_count() == 0);
+
+  const std::pair healthy{fleet.host(1).id(), fleet.host(2).id()};
+  fleet.network().unblock(1, 2);
+  fleet.network().unblock(2, 1);
+  disks.check_recovery();
+  CHECK(fleet.host(1).id() == healthy.first);
+  CHECK(fleet.host(2).id() == healthy.second);
+}
+
 // The others could neither purge nor let it return. It stays full instead (KI-455).
-TEST_CASE("a full member is not removed if it is the only path between the others") {
+TEST_CASE("a full member is not removed if it has become the only path between the others") {
   std::size_t hubs = 0;
   SUBCASE("no host has a role") {}
   SUBCASE("only the office has one, so the shops become hubs") { hubs = 1; }
