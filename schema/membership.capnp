@@ -60,7 +60,8 @@ struct MemberUpdate {
   role @10 :Role;
   moreConditions @11 :UInt8;
   # 1: needs a purge, 2: cannot catch up for lack of disk space, 4: has unsent writes on its rescue
-  # list. Zero until all members run release 0.5, because release 0.4 would not pass it on.
+  # list, 8: has only ever reached one member, which cannot catch up. Zero until all members run
+  # release 0.5, because release 0.4 would not pass it on.
 }
 
 struct Claims {

@@ -6,11 +6,12 @@
 
 #include "core/byte_reader.h"
 #include "core/little_endian.h"
+#include "membership/limits.h"
 
 namespace starling::membership {
 namespace {
 
-constexpr std::size_t absence_header_bytes = 8;
+constexpr std::size_t absence_header_bytes = 8 + 8 + 1;
 constexpr std::size_t absence_bytes_in_0_4 = 8 + 4 + 1;
 constexpr std::size_t absence_bytes = absence_bytes_in_0_4 + 8;
 // A shorter absence is a restart or a reconnection, which is not worth a write.
@@ -21,10 +22,15 @@ constexpr core::Duration absence_saved_after = std::chrono::seconds{30};
 Absences::Absences(core::BytesView stored, core::Hlc stopped_at) {
   const bool has_times =
       stored.size() >= absence_header_bytes && core::little_endian_at(stored) == 0;
-  if (has_times) stored.remove_prefix(absence_header_bytes);
+  const auto header_bytes = has_times ? absence_header_bytes : 0;
   const auto entry_bytes = has_times ? absence_bytes : absence_bytes_in_0_4;
-  if (stored.size() % entry_bytes != 0) return;
+  if ((stored.size() - header_bytes) % entry_bytes != 0) return;
   core::ByteReader in{stored};
+  if (has_times) {
+    in.bytes(8);
+    first_met_ = in.node_id();
+    met_ = static_cast<Met>(in.number(1));
+  }
   while (!in.is_at_end()) {
     const auto id = in.node_id();
     const std::chrono::seconds away_for{in.number(4)};
@@ -68,6 +74,22 @@ void Absences::on_missed(core::NodeId id, core::Duration elapsed, core::Hlc now)
   stored_ = std::max(stored_, is_news ? Stored::too_short : Stored::lagging);
 }
 
+void Absences::on_met(core::NodeId id) {
+  if (met_ == Met::none) first_met_ = id;
+  const auto shown = id == first_met_ ? Met::one : Met::several;
+  if (shown <= met_) return;
+  met_ = shown;
+  stored_ = Stored::outdated;
+}
+
+void Absences::on_only_link(core::NodeId id, core::Duration elapsed) {
+  if (met_ != Met::one || id != first_met_) return;
+  only_link_for_ += elapsed;
+  if (only_link_for_ < limits::sole_path_after) return;
+  met_ = Met::sole_path;
+  stored_ = Stored::outdated;
+}
+
 Absence Absences::absence_of(core::NodeId id, core::Hlc now,
                              const core::AgeHistogram& heads) const {
   const auto found = entries_.find(id);
@@ -90,7 +112,9 @@ bool Absences::is_one_way(core::NodeId id) const {
 }
 
 core::Bytes Absences::save() {
-  core::Bytes bytes(absence_header_bytes, '\0');
+  core::Bytes bytes(8, '\0');
+  core::append_little_endian(bytes, first_met_.value, 8);
+  core::append_little_endian(bytes, static_cast<std::uint8_t>(met_), 1);
   for (auto& [id, entry] : entries_) {
     const auto seconds = static_cast<std::uint64_t>(entry.away_for / std::chrono::seconds{1});
     core::append_little_endian(bytes, id.value, 8);

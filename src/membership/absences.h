@@ -3,6 +3,12 @@
 // `forget_after` counts only the time in which this node is running, so that neither a wrong date
 // nor its own downtime makes a member appear absent. The automatic rules are about dead records,
 // which accumulate by the date, so they use node time (removal_policy.h).
+//
+// It also tracks whether one member is this host's only path to the others. An outage must not pass
+// for that, so a single link to a second member rules it out for good, even after a new id:
+//
+//   none ──a link──▶ one ──an hour without links to the others──▶ sole_path
+//                     └──────▶ several ◀──a link to another member──────┘
 
 #include <map>
 #include <span>
@@ -31,11 +37,18 @@ class Absences {
   // This node has been running for `elapsed` without seeing the member.
   void on_missed(core::NodeId id, core::Duration elapsed, core::Hlc now);
 
+  // This store has a link to the member, or had one.
+  void on_met(core::NodeId id);
+  // For `elapsed`, further members were present, but only `id` had a link to this node.
+  void on_only_link(core::NodeId id, core::Duration elapsed);
+
   // `heads`: the dead records of this node.
   Absence absence_of(core::NodeId id, core::Hlc now, const core::AgeHistogram& heads) const;
   bool was_ever_seen(core::NodeId id) const;
   // Whether the member has had links to this node but has never initiated a connection to it.
   bool is_one_way(core::NodeId id) const;
+  // The only member that this store has ever met, although it had time to meet others; or zero.
+  core::NodeId sole_path() const { return met_ == Met::sole_path ? first_met_ : core::NodeId{}; }
 
   enum class Stored {
     exact,
@@ -45,14 +58,15 @@ class Absences {
   };
   // How the last result of save() compares with the present state.
   Stored stored() const { return stored_; }
-  // Little-endian: 8 zero bytes. Then, for each member, its id (8), seconds away (4), its
-  // Acquaintance (1), and when it was last seen (8; zero: it is present). Release 0.4 wrote neither
-  // the zero bytes nor that time.
+  // Little-endian: 8 zero bytes, the member that was met first (8), and Met (1). Then, for each
+  // member, its id (8), seconds away (4), its Acquaintance (1), and when it was last seen (8; zero:
+  // it is present). Release 0.4 wrote neither the header nor that time.
   core::Bytes save();
 
  private:
-  // Only grows.
+  // These two only grow.
   enum class Acquaintance : std::uint8_t { none, seen, linked, has_dialled_us };
+  enum class Met : std::uint8_t { none, one, sole_path, several };
   struct Entry {
     core::Duration away_for{};  // In running time.
     core::Duration observed{};  // The part of it in this process.
@@ -62,6 +76,9 @@ class Absences {
   };
 
   std::map<core::NodeId, Entry> entries_;
+  Met met_ = Met::none;
+  core::NodeId first_met_{};
+  core::Duration only_link_for_{};  // In this process.
   Stored stored_ = Stored::exact;
 };
 

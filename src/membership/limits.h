@@ -39,6 +39,8 @@ inline constexpr std::uint64_t budget_per_useful_purge = 16;
 inline constexpr std::chrono::minutes catch_up_grace{3};
 // By then compaction and ordinary purges have freed what they can.
 inline constexpr std::chrono::minutes stuck_timeout_min{10};
+// Hosts that can reach each other have had a link by then, even if they joined during an outage.
+inline constexpr std::chrono::hours sole_path_after{1};
 // The doubling stops here. A host whose data never fits has used up 16 ids by then.
 inline constexpr std::chrono::years stuck_timeout_max{1};
 

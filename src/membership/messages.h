@@ -49,6 +49,8 @@ inline constexpr Condition needs_purge = 256;
 inline constexpr Condition cannot_catch_up = 512;
 // The member's rescue list has writes that the others have probably never received.
 inline constexpr Condition has_unsent_rescued = 1024;
+// The member has only ever reached one other, which is stuck, and leaves removals to that one.
+inline constexpr Condition depends_on_stuck = 2048;
 
 // With any of these, a member may not pass on the writes of others.
 inline constexpr Condition cannot_forward = disk_low | disk_full | clock_off | frozen;

@@ -371,6 +371,13 @@ std::vector<ReturnKey> Roster::valid_return_keys() const {
   return valid;
 }
 
+bool Roster::awaits_return_after_purge() const {
+  return std::ranges::any_of(valid_return_keys(), [this](const ReturnKey& entry) {
+    const auto* const removed = shared_->history.find(entry.id);
+    return removed != nullptr && removed->returns_after != core::Hlc{};
+  });
+}
+
 void Roster::add_return_key(const Contact& removed) {
   if (!is_upgraded() || removed.key.empty()) return;
   to_change().merge_return_key(return_key_of(removed));

@@ -121,6 +121,8 @@ class Roster {
   core::BytesView return_key(core::NodeId id) const;
   // Those that are not revoked, in order of ids.
   std::vector<ReturnKey> valid_return_keys() const;
+  // Whether a host that was removed to let the members purge may still return.
+  bool awaits_return_after_purge() const;
   // Has no effect unless the member was removed as absent, and the roster is upgraded.
   void add_return_key(const Contact& removed);
   void revoke_return_key(core::NodeId id);

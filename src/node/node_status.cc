@@ -466,6 +466,7 @@ membership::Condition Node::condition() const {
   // Release 0.4 cannot read this flag.
   if (storage_.are_all_upgraded && storage_.records.rescued().unsent > 0)
     found |= flag::has_unsent_rescued;
+  if (roll_calls_.depends_on_stuck()) found |= flag::depends_on_stuck;
   return found | progress_.condition() | stuck_watch_.condition();
 }
 

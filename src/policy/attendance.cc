@@ -14,8 +14,10 @@ constexpr std::size_t attendance_row_bytes = 10;  // The id, and both counts.
 
 // Judges a member by the condition that it reports, and by what this node sees.
 bool is_in_order(const node::MemberStatus& member, const node::Status& status) {
-  // A rescue list waits for an operator, but does not keep its member from voting.
-  const auto problems = member.condition & ~membership::condition::has_unsent_rescued;
+  // Neither a rescue list nor another host's full disk keeps a member from voting.
+  constexpr auto harmless =
+      membership::condition::has_unsent_rescued | membership::condition::depends_on_stuck;
+  const auto problems = member.condition & ~harmless;
   if (member.state != membership::MemberState::alive || problems != 0 || member.is_frozen)
     return false;
   if (member.is_self)

@@ -38,9 +38,9 @@ std::uint64_t version_of(const membership::Roster& roster) {
 // A new id has seen nobody yet. A host that starts from an image would otherwise measure the same
 // absences from zero at each boot, and veto those removals for good.
 membership::Absences absences_at_start(const Persisted& persisted) {
-  const bool is_new_id = persisted.identity.phase == StoredIdentity::Phase::entered;
-  return membership::Absences{is_new_id ? core::BytesView{} : persisted.absences,
-                              persisted.clock_lease};
+  membership::Absences absences{persisted.absences, persisted.clock_lease};
+  if (persisted.identity.phase == StoredIdentity::Phase::entered) absences.keep_only({});
+  return absences;
 }
 
 }
@@ -143,6 +143,7 @@ bool RollCalls::could_be_dialled(core::NodeId id) const {
   const auto role = neighbours_.permanent_role_of(id);
   // A spoke removes nobody, even if it accepts connections, as in a VPN.
   if (role == membership::Role::spoke) return false;
+  if ((condition_of(id) & membership::condition::depends_on_stuck) != 0) return false;
   return role == membership::Role::hub || neighbours_.is_large() || neighbours_.has_dialled(id);
 }
 
@@ -159,6 +160,15 @@ bool RollCalls::may_be_only_path(core::NodeId id) const {
     return !is_spoke && neighbours_.permanent_role_of(other) == Role::hub;
   };
   return std::ranges::any_of(std::views::keys(joining_.roster().contacts()), may_lie_behind);
+}
+
+bool RollCalls::depends_on_stuck() const {
+  // Only with both flags does that member remove healthy ones.
+  constexpr auto full = membership::condition::cannot_catch_up | membership::condition::needs_purge;
+  const auto path = absences_.sole_path();
+  if (!path || (condition_of(path) & full) != full) return false;
+  // The hosts that it has already removed can return only through it.
+  return may_be_only_path(path) || joining_.roster().awaits_return_after_purge();
 }
 
 // A member may come and go between two ticks.
@@ -181,6 +191,14 @@ void RollCalls::measure_absences(core::Duration elapsed) {
     const bool can_dial_us = dial_tests_.can_dial_us(id);
     if (can_dial_us || (shared_.links.is_up(id) && !neighbours_.is_large()))
       absences_.on_linked(id, can_dial_us);
+    // Release 0.4 has recorded only whom it dialled.
+    if (shared_.links.is_up(id) || neighbours_.has_dialled(id)) absences_.on_met(id);
+  }
+  if (neighbours_.linked().size() == 1 && !neighbours_.acts_as_spoke()) {
+    const auto peer = neighbours_.linked().front();
+    // It cannot remove a host that would be unable to dial it for the return.
+    if (neighbours_.has_dialled(peer) && may_be_only_path(peer))
+      absences_.on_only_link(peer, elapsed);
   }
   using enum membership::Absences::Stored;
   const auto stored = absences_.stored();
@@ -238,7 +256,7 @@ std::vector<membership::RollEntry> RollCalls::expected_roll() const {
     return id != self_ && seems_present(id) && could_be_dialled(id);
   });
   const auto blocks_purge = [&](core::NodeId id) {
-    if (may_be_only_path(id)) return false;
+    if (depends_on_stuck() || may_be_only_path(id)) return false;
     const auto present_for = instant() - members_.members().find(id)->present_since;
     const bool has_just_arrived = present_for < membership::limits::catch_up_grace;
     return membership::blocks_purge(known,

@@ -57,6 +57,9 @@ class RollCalls {
 
   // Whether the automatic rules apply.
   bool is_automatic() const;
+  // Whether a stuck member is the only path to the others that this host has ever had. This node
+  // then acts like a spoke: it removes nobody who is present, and that member does not wait for it.
+  bool depends_on_stuck() const;
   // If there is no quorum, returns the overdue members that prevent one because they did not hand
   // over.
   std::vector<core::NodeId> overdue_without_quorum() const;

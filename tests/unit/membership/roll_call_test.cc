@@ -84,6 +84,32 @@ TEST_CASE("a member that has never dialled this node is remembered over a restar
   CHECK_FALSE(second.is_one_way({3}));
 }
 
+TEST_CASE("the only member that a store has met becomes its sole path after an hour") {
+  Absences first;
+  first.on_met({1});
+  first.on_only_link({1}, 59min);
+  CHECK_FALSE(first.sole_path());
+  first.on_only_link({1}, 1min);
+  CHECK(first.stored() == Absences::Stored::outdated);
+
+  Absences second{first.save()};
+  second.on_met({1});
+  CHECK(second.sole_path() == core::NodeId{1});
+  second.on_met({2});
+  CHECK_FALSE(second.sole_path());
+}
+
+TEST_CASE("a store that has met two members never has a sole path, even after their removal") {
+  Absences first;
+  first.on_met({1});
+  first.on_met({2});
+  first.keep_only({});
+  Absences second{first.save()};
+  second.on_met({1});
+  second.on_only_link({1}, 24h);
+  CHECK_FALSE(second.sole_path());
+}
+
 core::Hlc at_second(std::uint64_t second) { return core::Hlc::from_ms(second * 1000); }
 
 TEST_CASE("absences survive a restart, and a return must be saved at once") {
