@@ -132,6 +132,16 @@ TEST_CASE("absences survive a restart, and a return must be saved at once") {
   CHECK_FALSE(Absences{first.save() + "x"}.was_ever_seen({1}));
 }
 
+// The stores in tests/golden/release-0.5 have this layout.
+TEST_CASE("absences are read although they do not say whom the store has met") {
+  const auto stored =
+      core::Bytes(8, '\0') + core::Bytes{"\1\0\0\0\0\0\0\0\x09\0\0\0\2", 13} + core::Bytes(8, '\0');
+  const Absences absences{stored, at_second(200)};
+  CHECK(absences.absence_of({1}, at_second(500), {}).running_time == 9s);
+  CHECK(absences.is_one_way({1}));
+  CHECK_FALSE(absences.sole_path());
+}
+
 TEST_CASE("the absences of release 0.4 are read") {
   const Absences absences{core::Bytes{"\1\0\0\0\0\0\0\0\x09\0\0\0\2", 13}, at_second(200)};
   CHECK(absences.absence_of({1}, at_second(500), {}).running_time == 9s);
