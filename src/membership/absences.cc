@@ -11,7 +11,8 @@
 namespace starling::membership {
 namespace {
 
-constexpr std::size_t absence_header_bytes = 8 + 8 + 1;
+constexpr std::size_t absence_header_bytes = 8;
+constexpr std::size_t met_bytes = 8 + 1;
 constexpr std::size_t absence_bytes_in_0_4 = 8 + 4 + 1;
 constexpr std::size_t absence_bytes = absence_bytes_in_0_4 + 8;
 // A shorter absence is a restart or a reconnection, which is not worth a write.
@@ -22,12 +23,12 @@ constexpr core::Duration absence_saved_after = std::chrono::seconds{30};
 Absences::Absences(core::BytesView stored, core::Hlc stopped_at) {
   const bool has_times =
       stored.size() >= absence_header_bytes && core::little_endian_at(stored) == 0;
-  const auto header_bytes = has_times ? absence_header_bytes : 0;
+  if (has_times) stored.remove_prefix(absence_header_bytes);
   const auto entry_bytes = has_times ? absence_bytes : absence_bytes_in_0_4;
-  if ((stored.size() - header_bytes) % entry_bytes != 0) return;
+  const bool has_met = has_times && stored.size() % entry_bytes == met_bytes;
+  if (!has_met && stored.size() % entry_bytes != 0) return;
   core::ByteReader in{stored};
-  if (has_times) {
-    in.bytes(8);
+  if (has_met) {
     first_met_ = in.node_id();
     met_ = static_cast<Met>(in.number(1));
   }
@@ -112,9 +113,11 @@ bool Absences::is_one_way(core::NodeId id) const {
 }
 
 core::Bytes Absences::save() {
-  core::Bytes bytes(8, '\0');
-  core::append_little_endian(bytes, first_met_.value, 8);
-  core::append_little_endian(bytes, static_cast<std::uint8_t>(met_), 1);
+  core::Bytes bytes(absence_header_bytes, '\0');
+  if (met_ != Met::none) {
+    core::append_little_endian(bytes, first_met_.value, 8);
+    core::append_little_endian(bytes, static_cast<std::uint8_t>(met_), 1);
+  }
   for (auto& [id, entry] : entries_) {
     const auto seconds = static_cast<std::uint64_t>(entry.away_for / std::chrono::seconds{1});
     core::append_little_endian(bytes, id.value, 8);

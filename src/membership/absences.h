@@ -58,9 +58,9 @@ class Absences {
   };
   // How the last result of save() compares with the present state.
   Stored stored() const { return stored_; }
-  // Little-endian: 8 zero bytes, the member that was met first (8), and Met (1). Then, for each
-  // member, its id (8), seconds away (4), its Acquaintance (1), and when it was last seen (8; zero:
-  // it is present). Release 0.4 wrote neither the header nor that time.
+  // Little-endian: 8 zero bytes. If a member was met, the first one (8) and Met (1); the size shows
+  // this. Then, for each member, its id (8), seconds away (4), its Acquaintance (1), and when it
+  // was last seen (8; zero: it is present). Release 0.4 wrote only the entries, without that time.
   core::Bytes save();
 
  private:
