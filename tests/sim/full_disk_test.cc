@@ -385,6 +385,36 @@ TEST_CASE("a full member is not removed if it has become the only path between t
   disks.check_recovery(10min);
 }
 
+// They would never reach each other again. The office stays full instead (KI-455).
+TEST_CASE("the shops of a large VPN do not remove their full office") {
+  std::size_t hubs = 0;
+  SUBCASE("no host has a role") {}
+  SUBCASE("only the office has one, so the shops become hubs") { hubs = 1; }
+  SmallDisks disks{{.hosts = 10, .hubs = hubs, .configures_spokes = false, .keep_deletes = 24h},
+                   {0},
+                   Paths::only_to_host_0};
+  auto& fleet = disks.fleet;
+  REQUIRE(fleet.run_until([&] { return fleet.is_equal(); }, 10min));
+  fleet.kill(9);
+  disks.fill(0, 1, Garbage::tombstones);
+  disks.write_live(1, 100);
+  fleet.start(9);
+  fleet.run_for(20min);
+  for (std::size_t host = 0; host < fleet.size(); ++host)
+    REQUIRE(fleet.host(host).node().roster().forgotten_count() == 0);
+  fleet.host(0).set_disk_size({});
+  disks.check_recovery(10min);
+}
+
+TEST_CASE("a full member of a large mesh recovers") {
+  SmallDisks disks{{.hosts = 10, .keep_deletes = 24h}, {0}};
+  disks.fleet.kill(9);
+  disks.fill(0, 1, Garbage::tombstones);
+  disks.write_live(1, 100);
+  disks.fleet.start(9);
+  disks.check_recovery();
+}
+
 TEST_CASE("the only office keeps its shops if another program has filled its disk") {
   SmallDisks disks{{.hosts = 4, .offices = 1, .keep_deletes = 24h}, {0}};
   auto& fleet = disks.fleet;
