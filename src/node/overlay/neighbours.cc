@@ -242,6 +242,10 @@ bool Neighbours::is_distant(core::NodeId id) const {
          (member->state == membership::MemberState::alive || !lost_.contains(id));
 }
 
+bool Neighbours::has_tried_in_vain(core::NodeId id) const {
+  return !links_.is_up(id) && (dialled_.contains(id) || skipped_.contains(id));
+}
+
 Fit Neighbours::fit_of(core::NodeId id) const {
   if (is_gone(id)) return Fit::is_gone;
   return skipped_.contains(id) ? Fit::is_unfit : Fit::fits;

@@ -67,6 +67,8 @@ class Neighbours {
   bool is_large() const { return is_large_; }
   // Whether this is a member without a link, and no link is expected soon.
   bool is_distant(core::NodeId id) const;
+  // Whether this node has no link to the member, although it is dialling it or has lately given up.
+  bool has_tried_in_vain(core::NodeId id) const;
   // Whether other members must forward what this node sends to all.
   bool needs_forwarding() const;
   // The members to which there is a link, in order of ids.

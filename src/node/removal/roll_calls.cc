@@ -150,14 +150,18 @@ bool RollCalls::could_be_dialled(core::NodeId id) const {
 // The members that stay must reach each other, or they could never purge.
 bool RollCalls::may_be_only_path(core::NodeId id) const {
   using membership::Role;
-  if (neighbours_.is_large()) return false;
   const bool is_spoke = neighbours_.permanent_role_of(id) == Role::spoke;
+  if (neighbours_.is_large() && is_spoke) return false;
   const auto may_lie_behind = [&](core::NodeId other) {
     if (other == self_ || other == id || !seems_present(other)) return false;
     if (shared_.links.is_up(other) || neighbours_.is_spared(other)) return false;
-    if (members_.self().role != Role::hub || neighbours_.linked().size() <= 1) return true;
+    if (neighbours_.linked().size() <= 1) return true;
+    const auto role = neighbours_.permanent_role_of(other);
+    // Most members of a large cluster have no link to this node, but could have one.
+    if (neighbours_.is_large()) return role != Role::spoke && neighbours_.has_tried_in_vain(other);
+    if (members_.self().role != Role::hub) return true;
     // A spoke that loses its hub dials the others, and any spoke can connect two hubs.
-    return !is_spoke && neighbours_.permanent_role_of(other) == Role::hub;
+    return !is_spoke && role == Role::hub;
   };
   return std::ranges::any_of(std::views::keys(joining_.roster().contacts()), may_lie_behind);
 }
@@ -194,7 +198,8 @@ void RollCalls::measure_absences(core::Duration elapsed) {
     // Release 0.4 has recorded only whom it dialled.
     if (shared_.links.is_up(id) || neighbours_.has_dialled(id)) absences_.on_met(id);
   }
-  if (neighbours_.linked().size() == 1 && !neighbours_.acts_as_spoke()) {
+  // A node of a large cluster may not have tried all members.
+  if (neighbours_.linked().size() == 1 && !neighbours_.acts_as_spoke() && !neighbours_.is_large()) {
     const auto peer = neighbours_.linked().front();
     // It cannot remove a host that would be unable to dial it for the return.
     if (neighbours_.has_dialled(peer) && may_be_only_path(peer))
@@ -256,7 +261,6 @@ std::vector<membership::RollEntry> RollCalls::expected_roll() const {
     return id != self_ && seems_present(id) && could_be_dialled(id);
   });
   const auto blocks_purge = [&](core::NodeId id) {
-    if (depends_on_stuck() || may_be_only_path(id)) return false;
     const auto present_for = instant() - members_.members().find(id)->present_since;
     const bool has_just_arrived = present_for < membership::limits::catch_up_grace;
     return membership::blocks_purge(known,
@@ -276,7 +280,9 @@ std::vector<membership::RollEntry> RollCalls::expected_roll() const {
     auto& entry = roll.emplace_back(id, member.standing);
     if (seems_present(id)) {
       entry.presence = Presence::present;
-      entry.blocks_purge = id != self_ && blocks_purge(id);
+      // The last two visit all members, so they must not run for each of them.
+      entry.blocks_purge =
+          id != self_ && blocks_purge(id) && !depends_on_stuck() && !may_be_only_path(id);
     } else if (is_overdue(id, known) && could_dial_us(id)) {
       entry.presence = Presence::overdue;
     }
