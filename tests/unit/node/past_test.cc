@@ -670,22 +670,20 @@ TEST_CASE_FIXTURE(Members, "an undo warns about the time of the node's own resta
   CHECK(is_warned(restarted, {since, until}));
 }
 
-TEST_CASE_FIXTURE(ThreeMembers, "all the time without a comparison with a member has a warning") {
+TEST_CASE_FIXTURE(ThreeMembers, "a member's absence has a warning until it shows what it wrote") {
   pass(2min);
   const auto before = last_cut(c);
   pass(2min);
   send_away(a);
   pass(5min);
-  const auto doubtful = last_cut(c);
+  const auto absent = last_cut(c);
   pass(5min);
+  CHECK(is_read_warned(c, absent));
+  CHECK(is_warned(c, {absent, {absent.second + 1}}));
+  CHECK_FALSE(is_read_warned(c, before));
   bring_back(a);
   pass(2min);
-  const auto after = last_cut(c);
-  pass(until_compared);
-  CHECK(is_read_warned(c, doubtful));
-  CHECK(is_warned(c, {doubtful, {doubtful.second + 1}}));
-  CHECK_FALSE(is_read_warned(c, before));
-  CHECK_FALSE(is_read_warned(c, after));
+  CHECK_FALSE(is_read_warned(c, absent));
 }
 
 TEST_CASE_FIXTURE(ThreeMembers, "the past has a warning before a failure is noticed") {
@@ -708,6 +706,30 @@ TEST_CASE_FIXTURE(ThreeMembers, "a heartbeat that overtakes a rumour does not en
   c.set("k", "wrong");
   pass(until_compared);
   CHECK(is_read_warned(c, since));
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "equal roots do not end the warning about a dropped rumour") {
+  pass(2min);
+  deaf.insert(&c);
+  carried.clear();
+  a.set("k", "right");
+  pass(250ms);
+  // The writer now has nothing left to send, as if its log had dropped the rumour.
+  for (const auto& [peer, frame] : carried) {
+    const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body);
+    if (peer == core::NodeId{3} && rumours != nullptr)
+      a.deliver(FrameReceived{{3}, {frame.hlc, gossip::RumourAck{rumours->through()}}});
+  }
+  pass(1s);
+  const auto since = last_cut(c);
+  pass(1s);
+  c.set("k", "wrong");
+  deaf.clear();
+  pass(3min);
+  const auto after = last_cut(c);
+  pass(until_compared);
+  CHECK(is_read_warned(c, since));
+  CHECK_FALSE(is_read_warned(c, after));
 }
 
 TEST_CASE_FIXTURE(ThreeMembers, "a selected member need confirm only the start of an undo") {
