@@ -39,6 +39,9 @@ struct Heartbeat {
   # The sender is idle and has not saved its time up to `cut`, so after a power cut it may still
   # stamp a write within that cut. The root is compared as usual, but raises no frontier. Never set
   # before the roster is marked as upgraded, because release 0.4 would ignore it.
+  lastWrite @13 :UInt64;
+  # hlc: the sender's last write, or its start if it does not know that write. It may lie beyond
+  # `cut`. A node whose rumours reach it has missed none. 0 in surveys, and from release 0.4.
 }
 
 struct Level {

@@ -220,9 +220,6 @@ inline constexpr std::size_t outages_max = 32;
 // An interruption extends this far to both sides. A metered link can be dead for so long before it
 // is paused, and the members need no longer to repair what a restarted one had not sent.
 inline constexpr std::uint64_t interruption_margin_cuts = 60;
-// A longer time without a comparison over some link is an interruption. The margins around a
-// shorter absence cover all of it, and the last proof on a working metered link is not this old.
-inline constexpr std::uint64_t comparison_overdue_cuts = 2 * interruption_margin_cuts;
 
 // ---- synchronous replication -------------------------------------------------------------------
 // After this time all neighbours are asked to sync a write, not only the partner.

@@ -22,6 +22,7 @@ void fields(auto& pass, Is<gossip::Heartbeat> auto& heartbeat) {
   pass(FIELD(KeysHash), heartbeat.keys_hash);
   pass(FIELD(Unready), heartbeat.unready);
   pass(FIELD(Unleased), heartbeat.unleased);
+  pass(FIELD(LastWrite), heartbeat.last_write);
 }
 
 inline constexpr Blob member_set{core::limits::roster_members_max / 8, "set of members"};

@@ -227,8 +227,9 @@ inline std::vector<NamedFrame> frames() {
                                                      .wants_answer = true,
                                                      .needed_until = {80}});
   add("gossip/unleased_heartbeat",
-      gossip::FullHeartbeat{.heartbeat = {.cut = {1'700'000'001}, .unleased = true},
-                            .compared = {{{12}, {"\x05"}}, {{11}}}});
+      gossip::FullHeartbeat{
+          .heartbeat = {.cut = {1'700'000'001}, .unleased = true, .last_write = {16}},
+          .compared = {{{12}, {"\x05"}}, {{11}}}});
   add("gossip/forwarded_rumours",
       gossip::Rumours{81, records(), false, gossip::Route::detour, {82}, {87}});
   add("gossip/coalesced_rumours",

@@ -93,7 +93,7 @@ TEST_CASE("the messages of release 0.4, which have fewer fields, keep their mean
     CHECK(*decoded == message);
     ++checked;
   }
-  CHECK(checked == 4);
+  CHECK(checked == 5);
 }
 
 TEST_CASE("a datagram of release 0.4 has a time and a wall clock, but no date") {

@@ -74,6 +74,16 @@ void GapTracker::note_coalesced(core::NodeId writer, const Span& span) {
   note(writer, {std::max(span.after, hour), span.up_to});
 }
 
+void GapTracker::extend_chain(Writer& writer, core::Hlc follows, Span written) {
+  auto& chain = writer.chain;
+  if (follows > chain.up_to) chain.after = follows;
+  // A comparison or a repair has overtaken these writes. They leave no gap if they were skipped or
+  // are refused, and no row if a purge has passed them.
+  const Span late{std::max(written.after, chain.up_to), std::min(written.up_to, writer.heard)};
+  if (!late.is_empty()) chain.after = late.up_to;
+  chain.up_to = std::max(chain.up_to, written.up_to);
+}
+
 GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& message) {
   if (!id) on_repaired(*message.records);
   if (!recorder_.is_on() || id == storage_.options.id || !stability_.frontier_of(id)) return {};
@@ -81,8 +91,10 @@ GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& 
   const auto limit = clock_.hlc();
   const auto newest = std::min(gossip::newest_of(message), limit);
   const auto follows = std::min(message.follows, newest);
-  if (follows > writer.chain.up_to) writer.chain.after = follows;
-  writer.chain.up_to = std::max(writer.chain.up_to, newest);
+  auto oldest = newest;
+  for (const auto& one : *message.records) oldest = std::min(oldest, one.record.head.made().hlc);
+  const Span written{message.coalesced ? follows : core::Hlc{oldest.value - 1}, newest};
+  extend_chain(writer, follows, written);
   // The first message after a crash may follow the start, not a write. A forwarded message does not
   // show whether it is the first, but a neighbour would have had the writes before `caught_up_`.
   auto may_be_start = std::min(follows, caught_up_);
@@ -97,8 +109,6 @@ GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& 
   if (message.coalesced && newest > certain) {
     note_coalesced(id, {std::max(certain, follows), std::min(message.coalesced->until, limit)});
   }
-  auto oldest = newest;
-  for (const auto& one : *message.records) oldest = std::min(oldest, one.record.head.made().hlc);
   const Span news{std::max(writer.heard, {oldest.value - 1}), newest};
   writer.heard = std::max(writer.heard, newest);
   // A document cannot replace a missed write. Members write one after each start.

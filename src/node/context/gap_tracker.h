@@ -60,7 +60,8 @@ class GapTracker {
   // A member has restarted, and may not have sent its writes up to here. They leave no gap if other
   // members have replaced them all.
   core::Hlc unsent_up_to() const { return unsent_up_to_; }
-  // The latest rumours of this member that have followed each other without a break or a refusal.
+  // The latest rumours of this member that have followed each other without a break or a refusal,
+  // and that nothing has overtaken. Each version in them has arrived, or lies in a gap.
   Span chain_of(core::NodeId writer) const;
 
  private:
@@ -74,6 +75,8 @@ class GapTracker {
   };
 
   Writer& writer_of(core::NodeId id);
+  // `written`: the span in which the writes of the message lie, including skipped ones.
+  static void extend_chain(Writer& writer, core::Hlc follows, Span written);
   void add_hole(Writer& writer, const Span& span) const;
   void on_missed(const core::Stamp& write, core::Hlc replaced_at);
   void note(core::NodeId writer, const Span& span, core::Hlc assumed_up_to = {});

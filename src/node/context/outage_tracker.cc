@@ -40,9 +40,8 @@ void merge_closest_outages(std::vector<history::Outage>& outages,
 }
 
 OutageTracker::OutageTracker(replica::Storage& storage, const replica::HeardWrites& bounds,
-                             const replica::Clock& clock, const Links& links,
-                             const GapTracker& gaps)
-    : storage_{storage}, bounds_{bounds}, clock_{clock}, links_{links}, gaps_{gaps} {
+                             const replica::Clock& clock, const GapTracker& gaps)
+    : storage_{storage}, bounds_{bounds}, clock_{clock}, gaps_{gaps} {
   const auto& ledger = recorder_.ledger();
   for (const auto& heard : ledger.heard)
     contact_at_ = std::max(contact_at_, core::cut_of(heard.hlc));
@@ -113,7 +112,10 @@ void OutageTracker::review_proofs() {
     if (id == storage_.options.id) continue;
     const auto [found, is_new] = members_.try_emplace(id);
     auto& member = found->second;
-    if (is_new) member.settled = std::max(*first_review_at_, roster.find(id)->since);
+    if (is_new) {
+      member.settled = std::max(*first_review_at_, roster.find(id)->since);
+      member.accounted = std::min(member.settled, bounds_.bound_of(id));
+    }
     review_member(id, member, lost_up_to);
     unproven_from = std::min(unproven_from, first_cut_after(member.settled));
   }
@@ -121,46 +123,31 @@ void OutageTracker::review_proofs() {
   ledger.unproven_from = unproven_from;
 }
 
-void OutageTracker::on_heartbeat(core::NodeId member, core::Cut cut) {
-  if (const auto found = members_.find(member); found != members_.end())
-    found->second.heartbeat = cut;
-}
-
-void OutageTracker::on_link_saturated() { note_interruption(core::cut_of(clock_.hlc())); }
-
-GapTracker::Span OutageTracker::proven_span(core::NodeId id, const Member& member) const {
-  auto span = gaps_.chain_of(id);
-  span.up_to = std::min(span.up_to, bounds_.bound_of(id));  // The rest may not be merged yet.
-  if (!member.linked_at) return span;
-  // Only a rumour over the link shows what the member wrote before it had that link.
-  if (span.up_to < *member.linked_at) span.after = std::max(span.after, *member.linked_at);
-  // A comparison may have come through other members, over a link that has failed unnoticed.
-  const auto compared = std::min(stability_.compared_of(id), member.heartbeat);
-  span.up_to = std::max(span.up_to, core::end_of(compared));
-  return span;
+void OutageTracker::on_heartbeat(core::NodeId member, const gossip::Heartbeat& heartbeat) {
+  const auto found = members_.find(member);
+  if (found == members_.end() || heartbeat.last_write == core::Hlc{}) return;
+  // A member whose clock is ahead may yet rewind.
+  found->second.idle = {heartbeat.last_write, std::min(core::end_of(heartbeat.cut), clock_.hlc())};
 }
 
 void OutageTracker::review_member(core::NodeId id, Member& member, core::Hlc lost_up_to) {
-  const auto now = clock_.hlc();
   // The clock may have been set back.
-  member.settled = std::min(member.settled, core::end_of(core::cut_of(now)));
-  member.linked_at = std::min(member.linked_at.value_or(now), now);
-  if (!links_.is_up(id)) member.linked_at.reset();
+  member.settled = std::min(member.settled, core::end_of(core::cut_of(clock_.hlc())));
 
-  auto proven = proven_span(id, member);
-  proven.after = std::max(proven.after, lost_up_to);
-  // A missed write matters until it is replaced, which may happen at any time before its repair.
+  const auto chain = gaps_.chain_of(id);
+  const auto merged = std::min(chain.up_to, bounds_.bound_of(id));
   const auto held = std::max(bounds_.bound_of(id), core::end_of(stability_.compared_of(id)));
-  if (held < proven.after) {
-    member.is_awaited = true;
-    return;
-  }
-  const bool has_break = std::exchange(member.is_awaited, false) || proven.after > member.settled;
-  // On a link that has stalled for so long, a repair may have overtaken the rumours.
-  const auto due_ms = member.settled.ms() + 1000 * limits::comparison_overdue_cuts;
-  const bool is_overdue = member.linked_at && proven.up_to.ms() > due_ms;
-  if (has_break || is_overdue) settle_without_proof(member);
-  member.settled = std::max(member.settled, proven.up_to);
+  const auto last_write = member.idle.after;
+  auto missed = std::max(chain.after, lost_up_to);
+  // A heartbeat can overtake a rumour, so the rumour counts as lost only once it is not needed.
+  if (merged < last_write && last_write <= held) missed = std::max(missed, last_write);
+  // A missed write matters until it is replaced, which may happen at any time before its repair.
+  if (held < missed) return;
+  if (missed > member.accounted) settle_without_proof(member);
+
+  member.accounted = std::max({member.accounted, missed, merged});
+  member.settled = std::max(member.settled, member.accounted);
+  if (last_write <= member.accounted) member.settled = std::max(member.settled, member.idle.up_to);
 }
 
 void OutageTracker::settle_without_proof(Member& member) {

@@ -14,15 +14,13 @@
 //
 // Writes can also be missed without an outage, because a rumour log on their way has ended or has
 // dropped them. That may leave no sign here, and equal roots say nothing about a replaced write. So
-// a cut has a warning until each other member has *proven* it, in one of two ways:
-//
-//   - Its rumours have arrived past the cut, each naming its predecessor.
-//   - It has had a link to this node all along, and a comparison over that link has passed the cut.
+// a cut has a warning until each other member has *proven* it: its rumours have arrived, each
+// naming its predecessor, either past the cut or up to the last write that its heartbeat for the
+// cut names.
 //
 // Cuts that can no longer be proven become an *interruption*, which lasts until this node holds the
 // missed writes or their successors. So does the time around a start of this node, a link that is
-// saturated, paused or ends, and a new claim about any member. All this is too common to refuse an
-// undo.
+// paused or ends, and a new claim about any member. All this is too common to refuse an undo.
 
 #include <cstddef>
 #include <cstdint>
@@ -30,6 +28,7 @@
 #include <optional>
 #include <vector>
 
+#include "gossip/messages.h"
 #include "history/query.h"
 #include "history/recorder.h"
 #include "node/context/gap_tracker.h"
@@ -46,17 +45,14 @@ class OutageTracker {
  public:
   // All outlive this.
   OutageTracker(replica::Storage& storage, const replica::HeardWrites& bounds,
-                const replica::Clock& clock, const Links& links, const GapTracker& gaps);
+                const replica::Clock& clock, const GapTracker& gaps);
 
   // Call it at each cut. `contact`: the last cut at which this node has covered a neighbour that
   // leads to the rest of the cluster. None: it is cut off.
   void on_contact(std::optional<core::Cut> contact, bool has_paused_link);
   // Brings the warnings up to date. Call it every few cuts, and before a query. Visits all members.
   void review_proofs();
-  // The member has sent a heartbeat for this cut, and nothing shows that its rumours lag behind.
-  void on_heartbeat(core::NodeId member, core::Cut cut);
-  // A link cannot carry all rumours now, so some may be left to repair.
-  void on_link_saturated();
+  void on_heartbeat(core::NodeId member, const gossip::Heartbeat& heartbeat);
   // A link is down, but may resume. `has_contact`: another one leads to the rest of the cluster.
   void on_link_paused(bool has_contact);
   // A link has ended for good, and its undelivered frames are lost.
@@ -72,13 +68,12 @@ class OutageTracker {
  private:
   struct Member {
     core::Hlc settled{};  // Every cut up to here is proven, or lies in an interruption.
-    std::optional<core::Hlc> linked_at{};  // None: there is no link.
-    core::Cut heartbeat{};                 // The last one.
-    bool is_awaited = false;               // This node may still be missing one of its writes.
+    // Each of its writes up to here has arrived, or was missed only during an interruption. This
+    // may lag behind `settled`: an interruption ends although later writes are still on their way.
+    core::Hlc accounted{};
+    GapTracker::Span idle{};  // From its last write to its last heartbeat.
   };
 
-  // The latest writes of the member that are known to have arrived in all their versions.
-  GapTracker::Span proven_span(core::NodeId id, const Member& member) const;
   void review_member(core::NodeId id, Member& member, core::Hlc lost_up_to);
   // Records an interruption from `settled` until now.
   void settle_without_proof(Member& member);
@@ -94,7 +89,6 @@ class OutageTracker {
   replica::Storage& storage_;
   const replica::HeardWrites& bounds_;
   const replica::Clock& clock_;
-  const Links& links_;
   const GapTracker& gaps_;
   history::Recorder& recorder_ = storage_.records.recorder();
   const stability::Stability& stability_ = storage_.stability;

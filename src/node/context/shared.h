@@ -125,7 +125,7 @@ struct Shared {
   Outgoing out{replica.storage.outbox};
   Links links{out};
   GapTracker gaps{replica.storage, replica.writer.heard(), clock, links};
-  OutageTracker outages{replica.storage, replica.writer.heard(), clock, links, gaps};
+  OutageTracker outages{replica.storage, replica.writer.heard(), clock, gaps};
   std::vector<history::Erasure> erasures;
   EarlyWrites early_writes;
 

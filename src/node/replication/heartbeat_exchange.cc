@@ -7,6 +7,15 @@
 #include "gossip/limits.h"
 
 namespace starling::node {
+namespace {
+
+// Added only when a heartbeat is sent: it must not count as news, which causes more heartbeats.
+core::Hlc last_write_of(const replica::LocalWriter& writer) {
+  return std::max(writer.last_stamp(), writer.last_stamp_before_start());
+}
+
+}
+
 HeartbeatExchange::HeartbeatExchange(Shared& shared, membership::Membership& members,
                                      const Neighbours& neighbours, gossip::Heartbeats& heartbeats,
                                      PeerProgress& progress, Router& router,
@@ -217,7 +226,8 @@ void HeartbeatExchange::send_root_to(core::NodeId peer) {
 }
 
 void HeartbeatExchange::send_heartbeat(core::NodeId peer, const membership::Address& to,
-                                       const gossip::Heartbeat& heartbeat, bool by_link) {
+                                       gossip::Heartbeat heartbeat, bool by_link) {
+  heartbeat.last_write = last_write_of(shared_.replica.writer);
   ++shared_.counters.heartbeats_sent;
   when_lease_is_durable(heartbeat,
                         [=, this] { router_.send(peer, to, {.heartbeat = heartbeat}, by_link); });
@@ -382,6 +392,7 @@ void HeartbeatExchange::transmit(core::NodeId peer, gossip::FullHeartbeat full) 
   frontier_gossip_.on_sent(peer, sent_cut_);
   if (auto* const schedule = schedule_of(peer)) schedule->on_sent(full.heartbeat);
   full.heartbeat.catching_up = rumours_.is_catching_up_with(peer);
+  full.heartbeat.last_write = last_write_of(shared_.replica.writer);
   ++shared_.counters.heartbeats_sent;
   const auto heartbeat = full.heartbeat;
   when_lease_is_durable(heartbeat, [this, peer, full = std::move(full)]() mutable {

@@ -98,8 +98,8 @@ class HeartbeatExchange {
   void add_compared(gossip::FullHeartbeat& full) const;
   void send_root(core::Cut cut);
   void send_root_to(core::NodeId peer);
-  void send_heartbeat(core::NodeId peer, const membership::Address& to,
-                      const gossip::Heartbeat& heartbeat, bool by_link);
+  void send_heartbeat(core::NodeId peer, const membership::Address& to, gossip::Heartbeat heartbeat,
+                      bool by_link);
   void ask_for_roots(core::Cut newest);
 
   void with_full_heartbeat(core::Cut cut, std::function<void(gossip::FullHeartbeat)> use);

@@ -13,11 +13,7 @@ void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat&
   // An early heartbeat may have waited since before the member was forgotten.
   if (joining_.is_forgotten(peer)) return heartbeats_.forget(peer);
   readiness_.on_heartbeat(peer, heartbeat);
-  // A heartbeat can overtake rumours, and equal roots do not show that a replaced write is missing.
-  const auto load = rumours_.load_of(peer);
-  if (load >= gossip::Load::saturated) shared_.outages.on_link_saturated();
-  if (load == gossip::Load::light && !heartbeat.catching_up)
-    shared_.outages.on_heartbeat(peer, heartbeat.cut);
+  shared_.outages.on_heartbeat(peer, heartbeat);
   const auto* known = heartbeats_.peer(peer);
   const bool was_equal = known != nullptr && known->equal_at && known->unmatched.empty();
   const auto comparison =
