@@ -51,6 +51,9 @@ struct Query {
   // Undo: whether only another member may pop from this encoded key. This node then restores no
   // list there, because it may not have heard of a finished job. May be empty; runs on a worker.
   std::function<bool(core::BytesView)> is_popped_elsewhere{};
+  // Undo: whether satellites add to a stream under this encoded key. Empty if there can be no such
+  // stream in `range`. Runs on a worker.
+  std::function<bool(core::BytesView)> receives_uploads{};
 
   Selection widened() const {
     return even_changed_until ? Selection{selection.since, *even_changed_until} : selection;

@@ -784,6 +784,14 @@ TEST_CASE_FIXTURE(ThreeMembers, "the warning about a distant member outlasts a r
   CHECK(is_read_warned(restarted, since));
 }
 
+// A dry run in a cluster whose satellites upload to every stream, or to none.
+PastPage plan_undo(FakeHost& host, history::Selection selection, bool has_uploads) {
+  history::Query query{Kind::undo, core::range_of_prefix("k", 0), std::move(selection)};
+  if (has_uploads) query.receives_uploads = [](core::BytesView) { return true; };
+  host.deliver(LocalPast{host.make_reply_to(++host.tickets), std::move(query)});
+  return page_of(host, host.tickets);
+}
+
 TEST_CASE_FIXTURE(Members, "an undo reports an upload of which only the delete has arrived") {
   pass(5s);
   const auto before = write("old");
@@ -797,18 +805,42 @@ TEST_CASE_FIXTURE(Members, "an undo reports an upload of which only the delete h
       if (is_deleted) stream.erase(id);
       return id.text();
     });
-    pass(1s);
   };
-  upload(false);
-  bool is_missing = false;
-  SUBCASE("every entry has arrived") {}
-  SUBCASE("one was deleted before it was sent") {
-    upload(true);
-    is_missing = true;
+  bool may_be_missing = true;
+  SUBCASE("every entry has arrived") {
+    upload(false);
+    may_be_missing = false;
   }
-  const auto page = page_of(b, ask(b, Kind::undo, before)).page;
-  REQUIRE(page->plans.size() == 1);
-  CHECK((page->plans[0].outcome == history::Outcome::not_kept) == is_missing);
+  SUBCASE("it was deleted before it was sent") { upload(true); }
+  SUBCASE("the whole key was deleted") {
+    upload(false);
+    a.del("k-orders");
+  }
+  pass(1s);
+  const auto is_reported = [&](bool has_uploads) {
+    const auto page = plan_undo(b, {before, last_cut(b)}, has_uploads).page;
+    return std::ranges::contains(page->plans, history::Outcome::not_kept,
+                                 &history::KeyPlan::outcome);
+  };
+  CHECK(is_reported(true) == may_be_missing);
+  CHECK_FALSE(is_reported(false));
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "an undo of all changes warns if it may have missed an upload") {
+  pass(2min);
+  const auto since = last_cut(c);
+  pass(2min);
+  bool may_be_missing = false;
+  SUBCASE("all links stay up") {}
+  SUBCASE("a link is replaced") {
+    link(a, c);
+    may_be_missing = true;
+  }
+  pass(2min);
+  const history::Selection all{since, last_cut(c)};
+  pass(until_compared);
+  CHECK(plan_undo(c, all, true).may_be_stale == may_be_missing);
+  CHECK_FALSE(plan_undo(c, all, false).may_be_stale);
 }
 
 TEST_CASE_FIXTURE(Members, "an undo warns about the time before the upgrade from release 0.4") {
