@@ -119,6 +119,9 @@ struct Assembly::Impl final : resp::World {
                                        std::optional<core::BytesView> key) const override {
     return office->directory().writer_of(database, key);
   }
+  std::function<bool(core::BytesView)> upload_filter(const core::Range& range) const override {
+    return office ? office->directory().upload_filter(range) : nullptr;
+  }
   bool has_caught_up() const override {
     return node->has_caught_up() && !secure_peers->credentials().restored_from;
   }

@@ -136,7 +136,8 @@ class PageReader {
       const bool is_created = survey.wanted == crdt::Type::none &&
                               survey.then.type() == crdt::Type::none &&
                               survey.now.type() != crdt::Type::none;
-      return !is_created || !query_.keeps_created;
+      // A new stream may have lost uploads, which its plan reports.
+      return !is_created || !query_.keeps_created || terms_.receives_uploads(part.string.value.key);
     } else if ((part.is_first && part.is_last && pass == 2) || !changes_type(survey)) {
       add_plan(part, survey, cursor);
     } else {

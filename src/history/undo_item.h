@@ -40,6 +40,9 @@ struct UndoTerms {
   bool selects(const Version& version) const {
     return selection.has(version.head.stamp) || selection.has(version.head.amended);
   }
+  bool receives_uploads(core::BytesView base) const {
+    return query.receives_uploads && query.receives_uploads(base);
+  }
 };
 
 // The latest expiries among the values and increments that a key or field has after the undo.

@@ -13,14 +13,21 @@ crdt::Decimal number_in(const std::optional<Value>& value) {
   return crdt::Decimal::parse(value ? value->text : "0").value_or(crdt::Decimal{});
 }
 
-// Whether the selection has added and deleted this entry of a stream, and only another member may
-// know its fields.
-bool is_unknown_entry(const Item& item, const UndoTerms& terms) {
+// Whether the selection may have removed an entry of a stream that only another member has seen. A
+// writer does not send an entry that it deletes immediately.
+bool may_hide_entry(const Item& item, const UndoTerms& terms) {
+  const auto is_selected_elsewhere = [&](const core::Stamp& write) {
+    return write.origin != terms.node.self && terms.selection.has(write);
+  };
   const auto& versions = item.value.versions;
+  // An entry that is deleted with its key leaves no trace.
+  if (item.is_string())
+    return std::ranges::any_of(versions,
+                               [&](auto& one) { return is_selected_elsewhere(one.head.stamp); });
   if (item.type() != crdt::Type::stream || versions.empty()) return false;
   if (!versions.back().head.tombstone || !terms.selects(versions.back())) return false;
   const auto added = crdt::entry_of_name(item.name());
-  if (!added || added->origin == terms.node.self || !terms.selection.has(*added)) return false;
+  if (!added || !is_selected_elsewhere(*added)) return false;
   return std::ranges::none_of(versions, &Version::has_value);
 }
 
@@ -104,8 +111,6 @@ class KeyPlanner {
     }
     if (found.outcome == Outcome::popped) ++plan_.popped_items;
     if (found.is_upload && found.wanted) ++plan_.uploaded_entries;
-    // Among uploads, it was probably one, too, and should come back.
-    if (survey_.has_uploads && is_unknown_entry(item, terms_)) note(Outcome::not_kept);
     if (!found.restore) return note(found.outcome);
     // The first upload has created the stream.
     if (survey_.has_uploads && !found.wanted && item.type() == crdt::Type::stream &&
@@ -168,7 +173,10 @@ void survey_key(const KeyPart& part, const UndoTerms& terms, KeySurvey& survey) 
 }
 
 void survey_result(const KeyPart& part, const UndoTerms& terms, KeySurvey& survey) {
+  const bool receives_uploads = terms.receives_uploads(part.string.value.key);
   part.each_item([&](const Item& item) {
+    // It may have been an upload, which should come back.
+    if (receives_uploads && may_hide_entry(item, terms)) survey.outcome = Outcome::not_kept;
     const auto found = plan_item(part.string, item, terms);
     if (found.outcome == Outcome::not_kept) survey.outcome = found.outcome;
     if (found.has_outlived_key_ttl) survey.has_outlived_ttl = 1;

@@ -159,6 +159,21 @@ std::optional<std::string> SatelliteDirectory::writer_of(core::Space database,
   return std::nullopt;
 }
 
+std::function<bool(core::BytesView)> SatelliteDirectory::upload_filter(
+    const core::Range& range) const {
+  std::vector<ScopeDocument> senders;
+  for (const auto& [name, scope] : scopes_) {
+    if (scope.may_send_into(range)) senders.push_back(scope);
+  }
+  if (senders.empty()) return {};
+  return [senders = std::move(senders)](core::BytesView encoded) {
+    const auto key = core::decode_key(encoded);
+    return key && std::ranges::any_of(senders, [&](const ScopeDocument& scope) {
+             return scope.database == core::space_of(encoded) && scope.sends_to(*key);
+           });
+  };
+}
+
 std::vector<const HostDocument*> SatelliteDirectory::owners() const {
   std::vector<const HostDocument*> owners;
   for (const auto& [name, keys] : keys_by_name_) owners.push_back(owner_of(name));

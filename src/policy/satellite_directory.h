@@ -64,6 +64,8 @@ class SatelliteDirectory {
   // The admitted satellite that owns this user key, or without one, any key of the database.
   std::optional<std::string> writer_of(core::Space database,
                                        std::optional<core::BytesView> key) const;
+  // See history::Query::receives_uploads. The result does not refer to this object.
+  std::function<bool(core::BytesView)> upload_filter(const core::Range& range) const;
   // The scope that the host is in now.
   std::string scope_of(const HostDocument& host) const;
   LinkReport report_about(const HostDocument& host) const;

@@ -83,6 +83,19 @@ std::vector<core::Bytes> filled_in(std::vector<core::Bytes> patterns, std::strin
   return patterns;
 }
 
+// What every key of the pattern begins with.
+core::BytesView head_of(core::BytesView pattern) {
+  return pattern.substr(0, pattern.find(placeholder));
+}
+
+// The name that the key has in the place of the pattern's first "{name}", if it fits the pattern.
+std::string_view name_in(core::BytesView key, core::BytesView pattern) {
+  const auto head = head_of(pattern);
+  if (!key.starts_with(head)) return {};
+  const auto rest = key.substr(head.size(), satellite::limits::name_bytes_max + 1);
+  return rest.substr(0, rest.find_first_not_of(name_characters));
+}
+
 std::vector<core::Bytes> unpacked(core::BytesView bytes) {
   const auto parts = unpack(bytes);
   return {parts.begin(), parts.end()};
@@ -109,13 +122,24 @@ satellite::Scope ScopeDocument::scope_of(std::string_view satellite, core::Hlc v
 
 std::string_view ScopeDocument::writer_of(core::BytesView key) const {
   for (const auto& prefix : write) {
-    const auto head = core::BytesView{prefix}.substr(0, prefix.find(placeholder));
-    if (!key.starts_with(head)) continue;
-    const auto rest = key.substr(head.size(), satellite::limits::name_bytes_max + 1);
-    const auto writer = rest.substr(0, rest.find_first_not_of(name_characters));
+    const auto writer = name_in(key, prefix);
     if (key.starts_with(with_name(prefix, writer))) return writer;
   }
   return {};
+}
+
+bool ScopeDocument::sends_to(core::BytesView key) const {
+  return std::ranges::any_of(
+      send, [key](const auto& stream) { return key == with_name(stream, name_in(key, stream)); });
+}
+
+bool ScopeDocument::may_send_into(const core::Range& range) const {
+  return std::ranges::any_of(send, [&](const auto& stream) {
+    const auto keys = stream.contains(placeholder)
+                          ? core::range_of_prefix(head_of(stream), database)
+                          : core::range_beginning(core::encode_key(stream, database));
+    return keys.begin < range.end && range.begin < keys.end;
+  });
 }
 
 core::Result<void> check(const ScopeDocument& scope) {

@@ -55,6 +55,10 @@ struct ScopeDocument {
   bool has_uploads() const { return !send.empty() || !write.empty(); }
   // The name of the satellite that would own this user key in this scope; empty: there is none.
   std::string_view writer_of(core::BytesView key) const;
+  // Whether this user key is a stream of the scope, for any name.
+  bool sends_to(core::BytesView key) const;
+  // False if no such stream can lie in this range of base records.
+  bool may_send_into(const core::Range& range) const;
   satellite::Scope scope_of(std::string_view satellite, core::Hlc version) const;
   // For a host with this expiry; zero: never. A forgotten host may enrol again, so its receipt
   // outlasts the entries that it keeps.

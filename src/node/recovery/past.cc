@@ -74,9 +74,19 @@ PastPage::RefusalReason Past::reason_to_refuse(const LocalPast& call) const {
   return shared_.is_frozen() ? frozen : none;
 }
 
-bool Past::may_be_stale(const history::Query& query) const {
+// An undo restores uploads from within its period, so it needs every write of that time.
+bool Past::may_miss_uploads(const history::Query& query, const history::Reach& reach) const {
+  if (!query.receives_uploads) return false;
+  if (query.selection.since < reach[std::to_underlying(ports::Family::seconds)]) return true;
+  auto own_changes = query.widened();
+  own_changes.by = {shared_.options.id};
+  return shared_.outages.was_interrupted_for(own_changes) ||
+         shared_.outages.was_offline_for(own_changes);
+}
+
+bool Past::may_be_stale(const history::Query& query, const history::Reach& reach) const {
   if (query.kind == history::Query::Kind::undo)
-    return shared_.outages.was_interrupted_for(query.widened());
+    return shared_.outages.was_interrupted_for(query.widened()) || may_miss_uploads(query, reach);
   if (query.kind == history::Query::Kind::state)
     return shared_.outages.was_interrupted_at(query.selection.since);
   return false;
@@ -133,7 +143,7 @@ void Past::await_batch(std::uint64_t number) {
   job.begun_at = shared_.clock.hlc();
   // A proof that arrives later may rest on writes that the snapshot does not have.
   shared_.outages.review_proofs();
-  job.may_be_stale = may_be_stale(job.call.query);
+  job.may_be_stale = may_be_stale(job.call.query, {});
   storage_.outbox.after_written([this, number] {
     if (const auto found = jobs_.find(number); found != jobs_.end()) {
       found->second.stage = Stage::awaits_snapshot;
@@ -227,7 +237,7 @@ void Past::on_written(std::uint64_t number, const LocalReply& result) {
 void Past::finish(std::uint64_t number, LocalReply reply) {
   const auto job = std::move(jobs_.extract(number).mapped());
   if (auto* const page = std::get_if<PastPage>(&reply))
-    page->may_be_stale = job.may_be_stale || may_be_stale(job.call.query);
+    page->may_be_stale = job.may_be_stale || may_be_stale(job.call.query, job.page->reach);
   const bool ends_undo =
       job.call.writes && std::holds_alternative<PastPage>(reply) && job.page->cursor.empty();
   Effect effect = Reply{job.call.reply_to.answer, std::move(reply)};

@@ -51,7 +51,9 @@ class Past {
   };
 
   PastPage::RefusalReason reason_to_refuse(const LocalPast& call) const;
-  bool may_be_stale(const history::Query& query) const;
+  // `reach`: as far as it is known.
+  bool may_miss_uploads(const history::Query& query, const history::Reach& reach) const;
+  bool may_be_stale(const history::Query& query, const history::Reach& reach) const;
   bool must_wait_for_peers();
   void await_batch(std::uint64_t number);
   void on_listed(std::uint64_t number, history::Page page);

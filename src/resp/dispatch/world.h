@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <variant>
@@ -40,10 +41,13 @@ class World {
   virtual std::vector<policy::PopPermissions> pop_permissions_of_others() const { return {}; }
   // On a member: the name of a scope whose satellites mirror keys of this database.
   virtual std::optional<std::string> scope_in(core::Space) const { return std::nullopt; }
-  // These two are those of policy::SatelliteDirectory. The second requires the first.
+  // These three are those of policy::SatelliteDirectory. The second requires the first.
   virtual bool has_write_prefixes() const { return false; }
   virtual std::optional<std::string> writer_of(core::Space, std::optional<core::BytesView>) const {
     return std::nullopt;
+  }
+  virtual std::function<bool(core::BytesView)> upload_filter(const core::Range&) const {
+    return {};
   }
 
   // It does not change while the process runs. Only a satellite may be asked the next two, which

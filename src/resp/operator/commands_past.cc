@@ -64,6 +64,7 @@ class PastOperation final : public AskingOperation {
     call_.query.selection = {options.at ? *options.at : *options.since,
                              options.until.value_or(history::Ledger::never), options.by};
     call_.query.is_popped_elsewhere = make_queue_filter(service_);
+    call_.query.receives_uploads = service_.world.upload_filter(call_.query.range);
   }
 
   void ask() override { service_.world.submit(call_); }

@@ -221,6 +221,22 @@ TEST_CASE("a write prefix has one owner, and cannot be taken away") {
   CHECK(office.grant('c')->is_name_reused);
 }
 
+TEST_CASE("an undo learns which streams in its range receive uploads") {
+  Member office;
+  CHECK_FALSE(office.directory.upload_filter(core::all_keys()));
+  auto tills = scope_with({}, "tills");
+  tills.send = {"orders", "shop:{name}:log"};
+  office.write(office.directory.set_scope(tills));
+  const auto receives_uploads = office.directory.upload_filter(core::all_keys());
+  CHECK(receives_uploads(core::encode_key("orders")));
+  CHECK(receives_uploads(core::encode_key("shop:s17:log")));
+  CHECK_FALSE(receives_uploads(core::encode_key("orders", 1)));
+  CHECK_FALSE(receives_uploads(core::encode_key("orders:done")));
+  CHECK_FALSE(receives_uploads(core::encode_key("shop:s17:stock")));
+  CHECK(office.directory.upload_filter(core::range_of_prefix("shop:s17:")));
+  CHECK_FALSE(office.directory.upload_filter(core::range_of_prefix("orders:")));
+}
+
 TEST_CASE("a grant has the satellite's name, and a version that rises with each change and move") {
   Member office;
   office.write(office.directory.set_scope(scope_with({"old:"}, "older")));
