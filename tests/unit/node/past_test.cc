@@ -807,11 +807,18 @@ TEST_CASE_FIXTURE(Members, "an undo reports an upload of which only the delete h
     });
   };
   bool may_be_missing = true;
+  bool is_among_uploads = false;
   SUBCASE("every entry has arrived") {
     upload(false);
     may_be_missing = false;
   }
   SUBCASE("it was deleted before it was sent") { upload(true); }
+  SUBCASE("another upload has arrived") {
+    upload(false);
+    pass(1s);
+    upload(true);
+    is_among_uploads = true;
+  }
   SUBCASE("the whole key was deleted") {
     upload(false);
     a.del("k-orders");
@@ -823,7 +830,7 @@ TEST_CASE_FIXTURE(Members, "an undo reports an upload of which only the delete h
                                  &history::KeyPlan::outcome);
   };
   CHECK(is_reported(true) == may_be_missing);
-  CHECK_FALSE(is_reported(false));
+  CHECK(is_reported(false) == is_among_uploads);
 }
 
 TEST_CASE_FIXTURE(ThreeMembers, "an undo of all changes warns if it may have missed an upload") {
