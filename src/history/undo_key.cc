@@ -111,6 +111,9 @@ class KeyPlanner {
     }
     if (found.outcome == Outcome::popped) ++plan_.popped_items;
     if (found.is_upload && found.wanted) ++plan_.uploaded_entries;
+    // Its uploads give away a stream that no scope names any more.
+    if (survey_.has_uploads && !item.is_string() && may_hide_entry(item, terms_))
+      note(Outcome::not_kept);
     if (!found.restore) return note(found.outcome);
     // The first upload has created the stream.
     if (survey_.has_uploads && !found.wanted && item.type() == crdt::Type::stream &&
