@@ -42,6 +42,7 @@ struct Heartbeat {
   lastWrite @13 :UInt64;
   # hlc: the sender's last write, or its start if it does not know that write. It may lie beyond
   # `cut`. A node whose rumours reach it has missed none. 0 in surveys, and from release 0.4.
+  # With `unleased`, 0 means that the sender has written nothing since the cut 60 s before `cut`.
 }
 
 struct Level {

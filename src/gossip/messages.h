@@ -31,7 +31,7 @@ struct Heartbeat {
   std::uint32_t keys_hash = 0;  // Covers the keys of all members, as the sender knows them.
   bool unready = false;         // The sender has yet to catch up, or was forgotten.
   bool unleased = false;        // No clock lease covers the cut, so the root raises no frontier.
-  core::Hlc last_write{};       // The sender has written nothing later. Zero: unknown.
+  core::Hlc last_write{};       // The sender has written nothing later. Zero: see the schema.
   friend bool operator==(const Heartbeat&, const Heartbeat&) = default;
 };
 

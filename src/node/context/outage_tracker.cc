@@ -5,6 +5,7 @@
 #include <ranges>
 #include <utility>
 
+#include "gossip/limits.h"
 #include "node/limits.h"
 
 namespace starling::node {
@@ -125,9 +126,20 @@ void OutageTracker::review_proofs() {
 
 void OutageTracker::on_heartbeat(core::NodeId member, const gossip::Heartbeat& heartbeat) {
   const auto found = members_.find(member);
-  if (found == members_.end() || heartbeat.last_write == core::Hlc{}) return;
+  if (found == members_.end()) return;
+  auto& idle = found->second.idle;
   // A member whose clock is ahead may yet rewind.
-  found->second.idle = {heartbeat.last_write, std::min(core::end_of(heartbeat.cut), clock_.hlc())};
+  const auto up_to = std::min(core::end_of(heartbeat.cut), clock_.hlc());
+  if (heartbeat.last_write != core::Hlc{}) {
+    idle = {heartbeat.last_write, up_to};
+    return;
+  }
+  if (!heartbeat.unleased) return;  // Release 0.4 names no write.
+  // The member has not written lately. That helps only if earlier heartbeats cover the time before.
+  constexpr auto omitted_cuts = gossip::limits::last_write_omitted_after_cuts;
+  const core::Cut idle_from{std::max(heartbeat.cut.second, omitted_cuts) - omitted_cuts};
+  if (idle.after != core::Hlc{} && core::end_of(idle_from) <= idle.up_to)
+    idle.up_to = std::max(idle.up_to, up_to);
 }
 
 void OutageTracker::review_member(core::NodeId id, Member& member, core::Hlc lost_up_to) {

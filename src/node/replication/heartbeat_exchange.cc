@@ -10,8 +10,11 @@ namespace starling::node {
 namespace {
 
 // Added only when a heartbeat is sent: it must not count as news, which causes more heartbeats.
-core::Hlc last_write_of(const replica::LocalWriter& writer) {
-  return std::max(writer.last_stamp(), writer.last_stamp_before_start());
+void add_last_write(gossip::Heartbeat& heartbeat, const replica::LocalWriter& writer) {
+  const auto last = std::max(writer.last_stamp(), writer.last_stamp_before_start());
+  const auto old_from = core::cut_of(last).second + gossip::limits::last_write_omitted_after_cuts;
+  const bool is_omitted = heartbeat.unleased && old_from <= heartbeat.cut.second;
+  heartbeat.last_write = is_omitted ? core::Hlc{} : last;
 }
 
 }
@@ -227,7 +230,7 @@ void HeartbeatExchange::send_root_to(core::NodeId peer) {
 
 void HeartbeatExchange::send_heartbeat(core::NodeId peer, const membership::Address& to,
                                        gossip::Heartbeat heartbeat, bool by_link) {
-  heartbeat.last_write = last_write_of(shared_.replica.writer);
+  add_last_write(heartbeat, shared_.replica.writer);
   ++shared_.counters.heartbeats_sent;
   when_lease_is_durable(heartbeat,
                         [=, this] { router_.send(peer, to, {.heartbeat = heartbeat}, by_link); });
@@ -392,7 +395,7 @@ void HeartbeatExchange::transmit(core::NodeId peer, gossip::FullHeartbeat full) 
   frontier_gossip_.on_sent(peer, sent_cut_);
   if (auto* const schedule = schedule_of(peer)) schedule->on_sent(full.heartbeat);
   full.heartbeat.catching_up = rumours_.is_catching_up_with(peer);
-  full.heartbeat.last_write = last_write_of(shared_.replica.writer);
+  add_last_write(full.heartbeat, shared_.replica.writer);
   ++shared_.counters.heartbeats_sent;
   const auto heartbeat = full.heartbeat;
   when_lease_is_durable(heartbeat, [this, peer, full = std::move(full)]() mutable {

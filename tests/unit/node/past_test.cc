@@ -686,6 +686,36 @@ TEST_CASE_FIXTURE(ThreeMembers, "a member's absence has a warning until it shows
   CHECK_FALSE(is_read_warned(c, absent));
 }
 
+TEST_CASE_FIXTURE(ThreeMembers, "a resting member confirms the past without naming a write") {
+  a.set("k", "old");
+  pass(5min);
+  bool has_omitted = false;
+  for (int step = 0; step < 120; ++step) {
+    for (auto* const host : {&a, &b, &c}) host->pass(250ms);
+    for (const auto& sent : a.datagrams) {
+      const auto& heartbeat = sent.datagram.heartbeat;
+      if (heartbeat && heartbeat->last_write == core::Hlc{}) has_omitted = true;
+    }
+    carry();
+  }
+  CHECK(has_omitted);
+  const auto since = last_cut(c);
+  pass(until_compared);
+  CHECK_FALSE(is_read_warned(c, since));
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "a heartbeat that names no write confirms no absence") {
+  pass(2min);
+  send_away(a);
+  pass(5min);
+  const auto absent = last_cut(c);
+  pass(5min);
+  link(a, c);  // It is still away, so nothing else arrives.
+  const gossip::FullHeartbeat resting{.heartbeat = {.cut = last_cut(c), .unleased = true}};
+  c.deliver(FrameReceived{{1}, {core::hlc_of(c.now.wall), resting}});
+  CHECK(is_read_warned(c, absent));
+}
+
 TEST_CASE_FIXTURE(ThreeMembers, "the past has a warning before a failure is noticed") {
   pass(2min);
   deaf.insert(&c);
