@@ -13,6 +13,8 @@
 #include <thread>
 #include <variant>
 
+#include "api/satellites.h"
+#include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
 #include "tools/starling/client/past.h"
 #include "tools/starling/client/roster.h"
@@ -373,36 +375,56 @@ class UndoRun {
     return refused;
   }
 
-  // Whether this node has evidence that it lacks no write of the member that the undo should
-  // restore. `now_ms` is not later than the node's time.
-  bool is_confirmed(const api::Member& member, std::uint64_t now_ms) const {
-    if (member.self || !member.in_roster) return true;
+  // The undo may have to restore the member's writes up to this time.
+  std::uint64_t needed_ms_of(const api::Member& member) const {
     const auto& by = selection_.by;
     const bool is_selected = by.empty() || std::ranges::contains(by, member.id);
-    const auto needed_ms = is_selected ? selection_.since_ms : selection_.until_ms;
+    return is_selected ? selection_.since_ms : selection_.until_ms;
+  }
+
+  // Whether this node has evidence that it lacks no write of the member up to `needed_ms`. `now_ms`
+  // is not later than the node's time.
+  static bool is_confirmed(const api::Member& member, std::uint64_t needed_ms,
+                           std::uint64_t now_ms) {
+    if (member.self || !member.in_roster) return true;
     if (member.equal_at.value_or(0) < needed_ms / 1000) return false;
     // A proof may have come through other members, while a dead link holds a replaced write back.
     const auto silent_ms = static_cast<std::uint64_t>(member.heard_ago_ms.value_or(0));
     return !member.linked || needed_ms + silent_ms <= now_ms;
   }
 
+  // A node of release 0.4 refuses this request.
+  bool cluster_receives_uploads() {
+    const auto list = call<api::ScopeList>(past_.client(), {"STARLING", "SATELLITES", "SCOPES"});
+    return list &&
+           std::ranges::any_of(list->scopes, [](const auto& one) { return !one.send.empty(); });
+  }
+
   // The node notices a failure only after up to a minute, so this asks for evidence instead.
   void wait_for_members() {
     // The undo itself reports these failures.
     if (past_.roster().self()->frozen || !past_.wait_for(selection_.until_ms)) return;
+    const bool has_uploads = cluster_receives_uploads();
     const auto deadline = std::chrono::steady_clock::now() + undo_sync_timeout;
     for (;;) {
       const auto next_ms = past_.next_second();
       auto roster = ask_roster(past_.client());
       if (!next_ms || !roster) return;
       auto& members = roster->members;
-      std::erase_if(members, [&](const auto& one) { return is_confirmed(one, *next_ms - 1000); });
-      if (members.empty()) return;
+      const auto now_ms = *next_ms - 1000;
       const auto may_answer = [](const auto& one) { return one.is_alive() && !one.frozen; };
-      const bool may_wait =
-          std::ranges::any_of(members, may_answer) && std::chrono::steady_clock::now() < deadline;
+      // Uploads are restored even from within the period. The node itself warns about those.
+      const bool awaits_uploads =
+          has_uploads && std::ranges::any_of(members, [&](const auto& one) {
+            return one.linked && may_answer(one) && !is_confirmed(one, selection_.until_ms, now_ms);
+          });
+      std::erase_if(members,
+                    [&](const auto& one) { return is_confirmed(one, needed_ms_of(one), now_ms); });
+      const bool may_wait = (awaits_uploads || std::ranges::any_of(members, may_answer)) &&
+                            std::chrono::steady_clock::now() < deadline;
       // While somebody asks, the node asks the others for their roots.
       if (!may_wait || !past_.client().ask({"STARLING", "CHECK"})) {
+        if (members.empty()) return;
         lacks_evidence_ = true;
         return output_.note(
             "warning: as of that time, this node is not in sync with " + escaped(members[0].name) +
