@@ -292,7 +292,6 @@ class Cluster {
   // Whether a host that is behind may send this version, although the horizon has passed it.
   bool may_return(const Host& host, int version) const;
   void purge_early(Host& host, Host& member);
-  void excuse_what_others_accept(const Host& host, const Host& member);
   bool survives_delete(int value, int deleted) const;
   void look_at_unsent_writes();
   bool are_apart(int a, int b) const { return is_in(away_, a) != is_in(away_, b); }
@@ -337,7 +336,6 @@ class Cluster {
   Mask away_ = 0;          // Hosts: see Action::Kind::split.
   Mask seen_away_ = 0;     // The versions that these had seen when they joined.
   Mask returned_ = 0;      // Versions that a member took from a host that was behind.
-  Mask outrun_ = 0;        // Those that could still spread when their delete was purged early.
   const char* broken_ = nullptr;
 };
 

@@ -95,29 +95,15 @@ void Cluster::purge_early(Host& host, Host& member) {
     if (in_tree(member) != no_version && is_newer(stored, in_tree(member))) return;
     sync(member);
     if (core::holds(core::Guard::publish_before_purge) && publish(host)) return;
-    excuse_what_others_accept(host, member);
   }
   sync(host);
   host.held = 0;
 }
 
-// See "Open" in README.md. The comparison says nothing about the other members, which may have
-// taken an older value already, or may not have heard yet that they must refuse it.
-void Cluster::excuse_what_others_accept(const Host& host, const Host& member) {
-  for (const auto& other : hosts_) {
-    if (&other == &host || &other == &member) continue;
-    for (int i = 0; i < static_cast<int>(versions_.size()); ++i) {
-      if (!is_in(host.stored, i)) continue;
-      const bool has_taken = is_in(returned_, i) && is_in(other.held, i);
-      if (has_taken || other.stability.is_unseen(head_of(i).stamp)) outrun_ |= bit(i);
-    }
-  }
-}
-
 // Whether the promises let a value that a host has brought back win over a later version.
 bool Cluster::survives_delete(int value, int deleted) const {
   const auto& later = versions_[static_cast<std::size_t>(deleted)];
-  if (amends(deleted, value) || is_in(outrun_, value)) return true;
+  if (amends(deleted, value)) return true;
   for (int i = 0; i < static_cast<int>(versions_.size()); ++i) {
     if (is_in(later.knew, i) && head_of(i).stamp == head_of(value).stamp) return false;
   }

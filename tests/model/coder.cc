@@ -134,7 +134,6 @@ class Coder {
     number(cluster.brought_late_);
     number(cluster.away_);
     number(cluster.returned_);
-    number(cluster.outrun_);
   }
 
  private:

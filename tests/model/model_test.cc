@@ -174,8 +174,8 @@ bool holds_in_the_end(Cluster cluster, const std::vector<Action>& way, int versi
   return is_in(cluster.hosts()[0].held, version);
 }
 
-// See "Open" in README.md. Host 2 gives the value to host 1, while host 3 compares with host 0.
-TEST_CASE("an early purge can remove a delete while another host returns with the value") {
+// Host 2 gives the value to host 1, while host 3 compares with host 0.
+TEST_CASE("an early purge keeps a delete while another host returns with the value") {
   using enum Action::Kind;
   auto way = shop_is_removed;
   way.insert(way.end(), {{meet, 1, 2},
@@ -188,7 +188,39 @@ TEST_CASE("an early purge can remove a delete while another host returns with th
                          {give, 2, 1}});
   CHECK_FALSE(holds_in_the_end({4, 4}, way, 0));
   way.insert(way.end(), {{purge_early, 3, 0}, {meet, 0, 3}, {purge_early, 3, 0}});
-  CHECK(holds_in_the_end({4, 4}, way, 0));
+  CHECK_FALSE(holds_in_the_end({4, 4}, way, 0));
+}
+
+// Host 1 equals host 0 once more before it hears of the purge, and accepts the value afterwards.
+TEST_CASE("an early purge does not rely on a member that has not heard of it") {
+  using enum Action::Kind;
+  auto way = shop_is_removed;
+  way.insert(way.end(), {{meet, 0, 3},
+                         {meet, 0, 3},
+                         {meet, 0, 1},
+                         {meet, 0, 3},
+                         {purge_early, 3, 0},
+                         {tick_all},
+                         {heartbeat, 1, 0},
+                         {meet, 0, 3},
+                         {purge_early, 3, 0},
+                         {meet, 1, 2},
+                         {meet, 1, 2},
+                         {give, 2, 1}});
+  CHECK_FALSE(holds_in_the_end({4, 4}, way, 0));
+}
+
+// Hosts 1 and 2 both have new ids when the value is written and deleted. No `newest` refuses it.
+TEST_CASE("an early purge waits for a returning host's writes from before its admission") {
+  using enum Action::Kind;
+  std::vector<Action> way{{tick_all},         {talk},          {talk},
+                          {remove, 0, 2},     {remove, 0, 3},  {keep_standing, 0},
+                          {deliver, 0, 1},    {deliver, 0, 2}, {meet, 1, 2},
+                          {write, 1},         {repair, 1, 2},  {erase, 2},
+                          {tick_all},         {tick_all},      {move_horizon, 0}};
+  for (int round = 0; round < 3; ++round)
+    way.insert(way.end(), {{meet, 0, 2}, {meet, 0, 1}, {purge_early, 2, 0}});
+  CHECK_FALSE(holds_in_the_end({4, 3}, way, 0));
 }
 
 // See "Open" in README.md. Host 3 overwrites a value of host 2, and only that write gets out.

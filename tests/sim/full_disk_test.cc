@@ -734,6 +734,47 @@ TEST_CASE("a full member recovers although the only other one is behind") {
   CHECK(disks.status(1).rescued_records == 100);  // Because an operator has forgotten their writer.
 }
 
+// KI-325. The full till compares with the hub, but only a spoke that is off has got the value.
+TEST_CASE("a full till keeps its delete until the hub has what another till has brought back") {
+  constexpr std::size_t hub = 0, neighbour = 2, writer = 3, deleter = 4;
+  SmallDisks disks{{.hosts = 5, .hubs = 1, .tills = 3, .forget_after = 10min}, {deleter}};
+  auto& fleet = disks.fleet;
+  const auto key = disks.next_key++;
+  const auto values = [&](std::size_t host) { return disks.status(host).live_records[0]; };
+
+  fleet.split(writer);
+  fleet.run_for(1min);
+  fleet.write(writer, key);
+  REQUIRE(fleet.run_until([&] { return values(deleter) == old_keys + 1; }, 2min));
+  fleet.kill(writer);
+  fleet.erase(deleter, key);
+  disks.fill(deleter, deleter, Garbage::tombstones);
+  fleet.kill(deleter);
+
+  const auto closed_at = fleet.host(hub).node_time().ms();
+  disks.write_live(hub, 200);
+  REQUIRE(fleet.run_until([&] { return disks.status(hub).roster_members == 3; }, 15min));
+  fleet.erase(hub, 0);
+  REQUIRE(fleet.run_until([&] { return disks.status(neighbour).horizon.ms() > closed_at; }, 10min));
+
+  const auto before = values(neighbour);
+  fleet.split(neighbour);
+  fleet.start(writer);
+  REQUIRE(fleet.run_until([&] { return values(neighbour) > before; }, 3min));
+  fleet.run_for(5s);
+  fleet.kill(writer);
+  fleet.kill(neighbour);
+
+  fleet.split(0);
+  fleet.start(deleter);
+  fleet.run_for(4min);
+  CHECK(disks.status(deleter).tombstones > 0);
+  fleet.start(neighbour);
+  fleet.start(writer);
+  disks.wait_for_recovery(30min);
+  for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
+}
+
 TEST_CASE("a full shop recovers after repeated power cuts") {
   SmallDisks disks{{.hosts = 3, .offices = 1, .keep_deletes = 24h}, {1}};
   disks.fleet.kill(2);
