@@ -292,6 +292,8 @@ class Cluster {
   // Whether a host that is behind may send this version, although the horizon has passed it.
   bool may_return(const Host& host, int version) const;
   void purge_early(Host& host, Host& member);
+  // Whether `member` has all that the others had accepted when they heard of that purge.
+  bool has_heard_from_all(const Host& host, const Host& member) const;
   bool survives_delete(int value, int deleted) const;
   void look_at_unsent_writes();
   bool are_apart(int a, int b) const { return is_in(away_, a) != is_in(away_, b); }

@@ -6,6 +6,7 @@
 
 #include "core/guards.h"
 #include "model/cluster.h"
+#include "stability/returns.h"
 
 namespace starling::model {
 
@@ -94,10 +95,35 @@ void Cluster::purge_early(Host& host, Host& member) {
     // The comparison would move this record, or set it aside.
     if (in_tree(member) != no_version && is_newer(stored, in_tree(member))) return;
     sync(member);
-    if (core::holds(core::Guard::publish_before_purge) && publish(host)) return;
+    const bool has_published = core::holds(core::Guard::publish_before_purge) && publish(host);
+    auto history = host.membership_history();
+    const auto horizon = host.stability.horizon();
+    if (stability::may_others_return(history, {host.id}, horizon)) {
+      const auto own = *history.find({host.id});
+      if (has_published || !stability::has_announced_purge(own, horizon)) {
+        history.add(stability::with_purge_announced(own, horizon));
+        return host.stability.set_membership_history(std::move(history));
+      }
+      if (!has_heard_from_all(host, member)) return;
+    }
+    if (has_published) return;
   }
   sync(host);
   host.held = 0;
+}
+
+// The daemon takes a member that is alive and reports being behind to have the same roster.
+bool Cluster::has_heard_from_all(const Host& host, const Host& member) const {
+  const auto& history = host.membership_history();
+  return std::ranges::all_of(history.members(), [&](core::NodeId id) {
+    if (id.value == host.id || id.value == member.id) return true;
+    if (member.stability.frontier_of(id) != core::Cut{}) return true;
+    const auto other = std::ranges::find(hosts_, id.value, &Host::id);
+    if (other == hosts_.end() || other->membership_history() != history) return false;
+    return !other->stability.is_current() &&
+           !stability::may_bring_deleted_value(*history.find(id), newest_stored(host, id),
+                                               host.stability.horizon());
+  });
 }
 
 // Whether the promises let a value that a host has brought back win over a later version.

@@ -210,6 +210,19 @@ TEST_CASE("an early purge does not rely on a member that has not heard of it") {
   CHECK_FALSE(holds_in_the_end({4, 4}, way, 0));
 }
 
+TEST_CASE("a full host purges early when its member has been equal to the other one") {
+  using enum Action::Kind;
+  Cluster cluster{4, 4};
+  const auto play = [&](const std::vector<Action>& way) {
+    for (const auto action : way) cluster.apply(action);
+  };
+  play(shop_is_removed);
+  play({{meet, 0, 3}, {meet, 0, 3}, {purge_early, 3, 0}, {meet, 0, 3}, {purge_early, 3, 0}});
+  CHECK(cluster.hosts()[3].held != 0);
+  play({{meet, 0, 1}, {meet, 0, 3}, {heartbeat, 1, 0}, {purge_early, 3, 0}});
+  CHECK(cluster.hosts()[3].held == 0);
+}
+
 // Hosts 1 and 2 both have new ids when the value is written and deleted. No `newest` refuses it.
 TEST_CASE("an early purge waits for a returning host's writes from before its admission") {
   using enum Action::Kind;

@@ -102,7 +102,7 @@ void HorizonTracker::allow_early_purge() {
   const auto comparison = std::exchange(comparison_, std::nullopt);
   const auto& stability = storage_.stability;
   if (!comparison || comparison->roster_hash != stability.roster_hash()) return;
-  if (stability.is_waiting_for_others()) return;
+  if (!comparison->suffices || stability.is_waiting_for_others()) return;
   compared_up_to_ = comparison->horizon;
   out_.notice(core::Severity::info, "disk",
               "the members need none of this node's old tombstones; purging them to make space "

@@ -49,9 +49,10 @@ class HorizonTracker {
   // known to be corrupt may be missing.
   void declare_complete(core::Hlc up_to);
   // A repair under this horizon and roster has shown that a current member needs none of the
-  // records that the horizon has passed here. See needs_early_purge().
-  void on_compared_all(core::Hlc horizon, std::uint64_t roster_hash) {
-    comparison_ = {horizon, roster_hash};
+  // records that the horizon has passed here. See needs_early_purge(). Unless that `suffices`,
+  // this node only publishes what it has stored.
+  void on_compared_all(core::Hlc horizon, std::uint64_t roster_hash, bool suffices) {
+    comparison_ = {.horizon = horizon, .roster_hash = roster_hash, .suffices = suffices};
   }
 
   // A satellite waits for completeness, so that has a use for the next few seconds.
@@ -98,6 +99,7 @@ class HorizonTracker {
   struct Comparison {
     core::Hlc horizon;
     std::uint64_t roster_hash;
+    bool suffices;
   };
 
   const stability::Window& window() const {

@@ -12,6 +12,7 @@
 #include "node/replication/sessions.h"
 #include "reconcile/common/size.h"
 #include "replica/state/disk_admission.h"
+#include "stability/returns.h"
 
 namespace starling::node {
 namespace {
@@ -132,8 +133,30 @@ void Sessions::watch_early_purge(const membership::Membership& members) {
   const bool is_possible =
       tracker_.needs_early_purge() &&
       std::ranges::all_of(stability.membership_history().members(), is_spoke_or_alive);
-  if (!early_purge_.poll(is_possible, stability.roster_hash(), clock_.instant())) return;
+  const auto awaited = is_possible ? awaited_by_early_purge(members) : EarlyPurge::Awaited{};
+  if (!early_purge_.poll(is_possible, awaited, stability, clock_.instant())) return;
   for (auto& [peer, state] : peers_) state.backoff.retry();
+}
+
+EarlyPurge::Awaited Sessions::awaited_by_early_purge(const membership::Membership& members) const {
+  const auto& history = storage_.stability.membership_history();
+  const auto horizon = storage_.stability.horizon();
+  if (!stability::may_others_return(history, options_.id, horizon)) return std::nullopt;
+  const auto* const own = history.find(options_.id);
+  if (own == nullptr || !stability::has_announced_purge(*own, horizon)) return std::nullopt;
+
+  // Nobody can cover another host that is behind and full, but it accepts no unseen writes either.
+  const auto is_exempt = [&](core::NodeId id) {
+    constexpr auto stuck = membership::condition::behind | membership::condition::disk_low;
+    const auto* const member = members.members().find(id);
+    if (member == nullptr || member->state != membership::MemberState::alive) return false;
+    if ((member->condition & stuck) != stuck) return false;
+    const auto stored = storage_.records.stored_writes().newest(id);
+    return !stability::may_bring_deleted_value(*history.find(id), stored, horizon);
+  };
+  auto awaited = history.members();
+  std::erase_if(awaited, [&](core::NodeId id) { return id == options_.id || is_exempt(id); });
+  return awaited;
 }
 
 RepairFacts Sessions::facts_of(core::NodeId peer) const {

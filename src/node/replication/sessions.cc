@@ -15,6 +15,7 @@
 #include "node/limits.h"
 #include "reconcile/common/size.h"
 #include "stability/replacement.h"
+#include "stability/returns.h"
 
 namespace starling::node {
 
@@ -247,6 +248,7 @@ void Sessions::on_covered(core::NodeId peer, const gossip::Covered& word) {
 // ahead of us for another member, it can be a proxy: one repair with the peer also does the work of
 // a repair with that member. This matters only if the link is too slow for both.
 void Sessions::on_frontier(core::NodeId peer, std::span<const core::Cut> frontier) {
+  early_purge_.on_frontier(peer, frontier, storage_.stability);
   if (rumours_.load_of(peer) < gossip::Load::full) return;
   const auto members = storage_.stability.membership_history().members();
   const auto own = storage_.stability.frontier();
@@ -320,9 +322,13 @@ void Sessions::on_compared_for_purge(const reconcile::Ended& ended) {
   STARLING_ASSERT(terms.must_compare_all);
   // If a record of the peer has lost to a passed one, the peer still needs the winner.
   const bool is_complete = ended.has_compared_all && !state_of(ended.peer).has_passed_winners;
-  if (core::meets(core::Guard::compare_before_purge, is_complete)) {
-    tracker_.on_compared_all(terms.horizon, terms.roster_hash);
-  }
+  if (!core::meets(core::Guard::compare_before_purge, is_complete)) return;
+  // Another member may have accepted a value that this peer has yet to get.
+  const bool suffices = early_purge_.is_witness(ended.peer, terms.roster_hash) ||
+                        !stability::may_others_return(storage_.stability.membership_history(),
+                                                      options_.id, terms.horizon);
+  tracker_.on_compared_all(terms.horizon, terms.roster_hash, suffices);
+  if (!suffices) early_purge_.wait_for(ended.peer, clock_.instant());
 }
 
 // The session has ended while these records were on the link. Rather than waste them, merge them as
@@ -453,6 +459,7 @@ void Sessions::on_link_ended(core::NodeId peer) {
     peers_[peer].failures = old.mapped().failures;
   for (auto& state : std::views::values(peers_)) state.proxy.on_link_down(peer);
   proofs_.on_link_ended(peer);
+  early_purge_.on_link_ended(peer);
   deltas_.end_chain(peer);
   reconcile::Effects effects;
   reconcile_.on_link_down(peer, clock_.instant(), effects);

@@ -164,6 +164,7 @@ class Sessions {
   // This node is behind, and may hold old records that no member has seen.
   bool is_returning() const;
   void watch_early_purge(const membership::Membership& members);
+  EarlyPurge::Awaited awaited_by_early_purge(const membership::Membership& members) const;
   void on_fetched_all(core::NodeId peer);
   void on_compared_for_purge(const reconcile::Ended& ended);
   void merge_late(reconcile::Message& message);

@@ -13,6 +13,7 @@
 #include "node/limits.h"
 #include "node/overlay/refused_peers.h"
 #include "node/roster/removal_texts.h"
+#include "stability/returns.h"
 
 namespace starling::node {
 namespace {
@@ -891,13 +892,28 @@ void Joining::publish_stored_writes() {
     }
     if (ours != interval) raised.push_back(ours);
   }
-  if (raised.empty()) return;
   auto history = known;
   history.add(raised);
+  if (purges_early) announce_early_purge(history, !raised.empty());
+  if (history == known) return;
   if (!rosters_.newest().follow(std::move(history))) return;
   stability.on_published();
   storage_.records.write_meta(ports::Meta::purge_progress, stability.least_progress().encode());
   commit();
+}
+
+// Only a member that has heard of the last publication refuses the values that were deleted here.
+void Joining::announce_early_purge(stability::MembershipHistory& history, bool has_published) {
+  const auto horizon = storage_.stability.horizon();
+  if (!stability::may_others_return(history, options_.id, horizon)) return;
+  const auto own = *history.find(options_.id);
+  const bool is_announced = stability::has_announced_purge(own, horizon);
+  if (is_announced && !has_published) return;
+  history.add(stability::with_purge_announced(own, horizon));
+  if (is_announced) return;
+  out_.notice(core::Severity::info, "disk",
+              "another removed host may bring back values that this node has deleted, so it keeps "
+              "its old tombstones until the other members have all been online and in sync");
 }
 
 void Joining::drop_member(core::NodeId id, bool closes_link) {

@@ -189,6 +189,7 @@ class Joining {
   membership::Contact with_keys(core::NodeId peer, std::span<const core::Bytes> keys) const;
   void on_committed();
   void note_loss();
+  void announce_early_purge(stability::MembershipHistory& history, bool has_published);
   void publish_on_removal(membership::Roster& next) const;
   // The entry of a removed id, with what this node knows of its writes.
   stability::MembershipInterval with_stored_writes(stability::MembershipInterval removed) const;
