@@ -601,6 +601,9 @@ void Cluster::apply(Action action) {
     case Kind::let_leave:
       forget(hosts_[a], action.b, stability::RemovalReason::left);
       break;
+    case Kind::be_refused:
+      be_refused(hosts_[a], hosts_[b]);
+      break;
     case Kind::purge_early:
       purge_early(hosts_[a], hosts_[b]);
       break;

@@ -85,6 +85,7 @@ struct Host {
   // While it rests: the last timestamp that it has saved, which may be its date after a power loss.
   std::optional<Timestamp> lease{};
   std::uint8_t former = 0;  // Its previous id.
+  std::uint8_t removed = 0;  // Its last id that a member has refused as absent.
   stability::Stability stability{{}, {}, {}};
 
   const stability::MembershipHistory& membership_history() const {
@@ -161,13 +162,14 @@ struct Action {
     purge_early,    // Host a is behind and full. It compares with host b, and purges if it may.
     rest,           // Host a saves its time, and then not again until it stores a record.
     let_leave,      // Host a removes member b, which leaves. Only scripts use it.
+    be_refused,     // Host a hears only that host b has removed it. Only scripts use it.
   };
   Kind kind;
   std::uint8_t a = 0;
   std::uint8_t b = 0;
 };
 
-inline constexpr std::size_t action_kinds = 43;
+inline constexpr std::size_t action_kinds = 44;
 
 struct Copy {  // A backup.
   bool exists = false;
@@ -291,6 +293,7 @@ class Cluster {
   bool publish(Host& host, core::Hlc up_to = stability::MembershipInterval::still);
   // Whether a host that is behind may send this version, although the horizon has passed it.
   bool may_return(const Host& host, int version) const;
+  void be_refused(Host& host, const Host& member);
   void purge_early(Host& host, Host& member);
   // Whether `member` has all that the others had accepted when they heard of that purge.
   bool has_heard_from_all(const Host& host, const Host& member) const;

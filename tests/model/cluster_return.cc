@@ -86,6 +86,13 @@ bool Cluster::may_return(const Host& host, int version) const {
          *dead_from <= own.horizon() && own.is_of_absent_or_left(head.made());
 }
 
+// The host takes a new id under its own roster, which does not show the removal yet.
+void Cluster::be_refused(Host& host, const Host& member) {
+  if (member.membership_history().removal_reason({host.id}) != RemovalReason::absent) return;
+  host.removed = host.id;
+  renew(host);
+}
+
 void Cluster::purge_early(Host& host, Host& member) {
   if (host.stability.is_current() || !member.stability.is_current()) return;
   if (!may_meet_in_session(host, member)) return;

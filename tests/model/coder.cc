@@ -71,6 +71,7 @@ class Coder {
     number(lease);
     if (is_reading_ && lease != still) host.lease = lease;
     number(host.former);
+    number(host.removed);
     number(host.unmarked);
     if (is_reading_) {
       read_stability(host);
@@ -242,7 +243,7 @@ constexpr const char* names[] = {
     "repair",        "write_ahead",   "set_right",       "ahead_together",
     "listen",        "clone",         "come_back",       "find_copy",
     "clone_checked", "split",         "inherit",         "remove",
-    "purge_early",   "rest",          "let_leave"};
+    "purge_early",   "rest",          "let_leave", "be_refused"};
 
 }
 

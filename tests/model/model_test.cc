@@ -246,6 +246,26 @@ TEST_CASE("a value comes back if only removed hosts have stored it, and its succ
   CHECK(holds_in_the_end({4, 4}, way, 0));
 }
 
+// Host 2 has missed the delete. Host 1 has purged it, and gives up its horizon with its id.
+TEST_CASE("a returning host does not take a value that it has purged from another one") {
+  using enum Action::Kind;
+  Cluster cluster{3, 3};
+  const auto play = [&](const std::vector<Action>& way) {
+    for (const auto action : way) {
+      cluster.apply(action);
+      for (std::uint8_t host = 0; host < 3; ++host) cluster.apply({sync, host});
+    }
+  };
+  play({{tick_all}, {write, 0}, {repair, 0, 1}, {repair, 0, 2}, {remove, 0, 3}, {erase, 0}});
+  play({{repair, 0, 1}, {tick_all}, {talk}, {talk}, {talk}, {purge, 0}, {purge, 1}});
+  REQUIRE(cluster.hosts()[1].held == 0);
+  play({{remove, 0, 2}, {be_refused, 1, 0}, {be_refused, 2, 0}, {repair, 1, 2}, {rumour, 1, 0}});
+  REQUIRE(cluster.hosts()[1].membership_history() == cluster.hosts()[2].membership_history());
+  CHECK(cluster.hosts()[1].held == 0);
+  cluster.heal(false);
+  CHECK((cluster.broken() == nullptr));
+}
+
 // Host 2 hears of its removal and takes a new id, but the link fails before a member learns of it.
 TEST_CASE("what a returning host writes before it is admitted is merged below the horizon") {
   using enum Action::Kind;

@@ -544,6 +544,47 @@ TEST_CASE_FIXTURE(TwoShops, "KI-563: fields are logged if only an absent host ha
   check_only_warning(writer, "2 writes ");
 }
 
+// KI-533. Both hosts hear of their removal, but reach each other before a member admits them.
+TEST_CASE("a value that a returning host has purged does not come back from another one") {
+  constexpr std::size_t purger = 3, holder = 4;
+  Fleet fleet{{.hosts = 5, .forget_after = 60s}};
+  const auto values = [&](std::size_t host) { return fleet.host(host).status()->live_records[0]; };
+  fleet.found(5);
+  fleet.run_for(20s);
+  fleet.write(office, 1);
+  fleet.run_for(10s);
+  fleet.kill(holder);
+  fleet.erase(office, 1);
+  move_horizon(fleet);
+  fleet.run_for(5s);
+  REQUIRE(fleet.run_until([&] { return fleet.host(purger).status()->tombstones == 0; }, 5min));
+  fleet.kill(purger);
+  REQUIRE(fleet.run_until([&] { return fleet.host(office).node().roster().size() == 3; }, 5min));
+
+  fleet.split(purger);
+  for (const auto host : {purger, holder}) {
+    fleet.start(host);
+    fleet.run_for(5s);
+    const auto former = fleet.host(host).id();
+    fleet.deliver(host, node::PeerRefused{fleet.host(office).location(), fleet.host(office).id(),
+                                          node::LinkRefusal::absent, true});
+    REQUIRE(fleet.run_until([&] { return fleet.host(host).id() != former; }, 10s));
+    fleet.run_for(5s);
+    fleet.kill(host);
+  }
+  fleet.start(purger);
+  fleet.start(holder);
+  REQUIRE(fleet.run_until([&] { return fleet.network().has_link(purger, holder); }, 1min));
+  fleet.write(holder, 2);
+  fleet.run_for(1min);
+  REQUIRE(values(holder) == 2);
+  CHECK(values(purger) == 1);
+
+  fleet.split(0);
+  wait_for_members(fleet, 5);
+  CHECK(values(office) == 1);
+}
+
 TEST_CASE("a host that has returned through an absent member rejoins the others") {
   constexpr std::size_t neighbour = 3, till = 4;
   bool is_till_first = false;
