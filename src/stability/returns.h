@@ -8,8 +8,19 @@
 #include "core/ids.h"
 #include "core/stamp.h"
 #include "stability/membership_history.h"
+#include "stability/stability.h"
 
 namespace starling::stability {
+
+// Whether a node that lacks this value may have purged its delete, although its horizon does not
+// show that. `removed` is the id that it gave up, with its horizon, when a member refused it as
+// absent. Until its roster shows that removal, it has only met hosts that were away, too.
+inline bool may_have_purged(const Stability& own, core::NodeId removed, core::Hlc stamped) {
+  const auto& history = own.membership_history();
+  if (!history.contains(removed)) return false;
+  // No horizon gets further than this: see shows_copy() in rules.h.
+  return stamped <= std::max(own.acknowledged(), history.find(removed)->since);
+}
 
 // Whether another host could give some member a value whose delete only `self` holds, or may have
 // done so already. That host is still absent, or the horizon has yet to pass its return.

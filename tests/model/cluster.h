@@ -268,6 +268,7 @@ class Cluster {
   }
   void let_in(const Host& host, Host& joiner);
   bool may_send(int version) const;
+  bool may_have_purged(const Host& host, int version) const;
   void rumour(Host& host, int version);
   void purge(Host& host);
   void move_horizon(Host& host);

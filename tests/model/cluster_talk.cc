@@ -7,6 +7,7 @@
 
 #include "core/guards.h"
 #include "model/cluster.h"
+#include "stability/returns.h"
 #include "stability/rules.h"
 
 namespace starling::model {
@@ -19,8 +20,15 @@ bool Cluster::may_send(int version) const {
   return is_in(effective_, version) || !holds(Guard::durable_first);
 }
 
+bool Cluster::may_have_purged(const Host& host, int version) const {
+  const auto head = head_of(version);
+  return host.held == 0 && head.is_live(hlc_of(host.clock).ms()) &&
+         stability::may_have_purged(host.stability, {host.removed}, head.stamp.hlc);
+}
+
 void Cluster::rumour(Host& host, int version) {
   if (version >= static_cast<int>(versions_.size()) || !may_send(version)) return;
+  if (may_have_purged(host, version)) return;
   if (is_too_far(host, versions_[static_cast<std::size_t>(version)].timestamp)) return;
   const auto head = head_of(version);
   const auto& history = host.membership_history();
@@ -169,7 +177,7 @@ bool Cluster::is_of_session(const Host& host, const Message& message) const {
 }
 
 void Cluster::on_record(Host& host, const Message& message) {
-  if (!is_of_session(host, message)) return;
+  if (!is_of_session(host, message) || may_have_purged(host, message.version)) return;
   if (is_too_far(host, versions_[static_cast<std::size_t>(message.version)].timestamp)) return;
   const auto head = head_of(message.version);
   const auto horizon = host.stability.horizon();

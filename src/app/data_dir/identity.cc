@@ -117,6 +117,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.identity = facts.take(read_identity(store));
   identity.id = persisted.identity.id;
   persisted.former_origin = persisted.identity.former_id;
+  persisted.removed_origin = persisted.identity.removed_id;
   persisted.clock = facts.bytes(ports::Meta::clock);
   persisted.clock_lease = {facts.number(ports::Meta::clock_lease)};
   persisted.horizon = {facts.number(ports::Meta::horizon)};

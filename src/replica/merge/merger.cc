@@ -17,6 +17,7 @@
 #include "merkle/hash.h"
 #include "replica/limits.h"
 #include "stability/replacement.h"
+#include "stability/returns.h"
 #include "stability/rules.h"
 
 namespace starling::replica {
@@ -838,6 +839,9 @@ bool Merger::may_accept(const Work& work, const ports::KeyedRecord& incoming,
   }
 
   // The remaining rules keep deleted data from coming back.
+  if (stored.presence == ports::Presence::absent && head.is_live(clock_.hlc().ms()) &&
+      stability::may_have_purged(storage_.stability, storage_.removed_origin, head.stamp.hlc))
+    return false;
   if (!work.terms) return may_accept_rumour(incoming, stored, amends_ours);
   if (is_requested(*work.terms, incoming, stored)) return true;
   return terms_now(*work.terms).may_accept(head, amends_ours);

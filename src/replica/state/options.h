@@ -95,6 +95,7 @@ struct Persisted {
   std::uint64_t hidden_bytes = 0;            // The sum of hidden_in().
   // As `purgeable.dead`, without the values that stubs can drop. None: there is no key metadata.
   std::optional<core::AgeHistogram> dead_heads{};
+  core::NodeId removed_origin{};  // The last id of this store that was refused as absent, or zero.
   std::uint64_t next_end_ms = 0;  // The earliest KeyMetadata::next_end_ms().
 
   // Call it for each entry of the key metadata, after the other fields are set.

@@ -36,6 +36,7 @@ Storage::Storage(const Options& options_, const Persisted& persisted, const port
       max_ttl{persisted.max_ttl_seconds, records.live_records()[core::documents] > 0},
       disk{options.disk},
       last_placeholder_at{persisted.last_placeholder_at},
+      removed_origin{persisted.removed_origin},
       clock_{clock},
       on_recount_needed_{std::move(on_recount_needed)} {
   stability.recall_acknowledged(persisted.acknowledged);

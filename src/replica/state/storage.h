@@ -172,6 +172,7 @@ class Storage {
   bool are_all_upgraded = false;
   // When this node last found that it had dropped a value which is live again (crdt/stub.h).
   core::Hlc last_placeholder_at;
+  const core::NodeId removed_origin;  // See Persisted.
   // Keys being copied in parts. Peers' records for them are refused, and arrive later by repair.
   std::set<core::Bytes, std::less<>> isolated_keys;
   // On a satellite: its own keys, and up to where LocalPurger removes their dead records.
