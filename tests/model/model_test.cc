@@ -246,6 +246,17 @@ TEST_CASE("a value comes back if only removed hosts have stored it, and its succ
   CHECK(holds_in_the_end({4, 4}, way, 0));
 }
 
+// Host 3 deletes its own value, which host 2 keeps. The members only see that delete lose.
+TEST_CASE("a value stays deleted although its delete has lost to a write that was purged") {
+  using enum Action::Kind;
+  const std::vector<Action> way{{tick_all},     {write, 3},     {repair, 2, 3}, {erase, 3},
+                                {tick, 0},      {write, 0},     {rumour, 0, 1}, {give, 0, 3},
+                                {erase, 0},     {remove, 0, 3}, {remove, 0, 4}, {repair, 0, 1},
+                                {tick_all},     {talk},         {talk},         {purge, 0},
+                                {purge, 1}};
+  CHECK_FALSE(holds_in_the_end({4, 4}, way, 0));
+}
+
 // Host 2 has missed the delete. Host 1 has purged it, and gives up its horizon with its id.
 TEST_CASE("a returning host does not take a value that it has purged from another one") {
   using enum Action::Kind;

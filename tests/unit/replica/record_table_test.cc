@@ -83,6 +83,20 @@ TEST_CASE_FIXTURE(Fixture, "a delete counts as a stored write before it is purge
   CHECK(table.stored_writes().newest({8}) == core::Hlc::from_ms(20));
 }
 
+// The winner does not name the deleted value, and may be deleted and purged itself.
+TEST_CASE_FIXTURE(Fixture, "a delete that loses counts as stored, with the writes that it replaced") {
+  merge_in(stamped(30, "winner", 9));
+  core::Record tombstone;
+  tombstone.head.stamp = {core::Hlc::from_ms(20), {8}};
+  tombstone.head.tombstone = true;
+  tombstone.context = {{core::Hlc::from_ms(10), {7}}};
+  REQUIRE(merge_in(tombstone) == MergeOutcome::lost);
+  write(1);
+  const StoredWrites restarted{StoredWrites::read(testing::FakeSnapshot{store}).value()};
+  CHECK(restarted.newest({7}) == core::Hlc::from_ms(10));
+  CHECK(restarted.newest({8}) == core::Hlc::from_ms(20));
+}
+
 TEST_CASE_FIXTURE(Fixture, "merging keeps the larger record and returns the outcome") {
   CHECK(merge_in(stamped(10, "a")) == MergeOutcome::taken);
   CHECK(merge_in(stamped(10, "a")) == MergeOutcome::known);
