@@ -151,6 +151,7 @@ void Cluster::merge(Host& host, int version) {
     host.stability.on_stored(head_of(version).made());
     host.stored |= bit(version);
   }
+  if (head_of(version).tombstone) host.stored |= bit(version);
   host.held |= bit(version);
   host.clock = std::max(host.clock, versions_[static_cast<std::size_t>(version)].timestamp);
 }

@@ -79,7 +79,7 @@ struct Host {
   Mask rescued = 0;                // On the rescue list, and marked as unsent.
   Mask unmarked = 0;               // The rest of that list.
   Mask seen = 0;                   // Versions that were ever durable in this store.
-  Mask stored = 0;                 // Versions that were ever its record, unlike those that lost.
+  Mask stored = 0;                 // Versions that were ever its record, and deletes that lost.
   Mask stored_durably = 0;         // The part of `stored` that survives power loss.
   bool is_cut_off = false;         // No message reaches it or leaves it.
   // While it rests: the last timestamp that it has saved, which may be its date after a power loss.

@@ -241,6 +241,7 @@ MergeOutcome RecordTable::merge_in(const core::Bytes& key, core::Record record) 
   loser.before = held;
   loser.after = record.head;
   note_change(*pin.entry_, loser);
+  stored_writes_.on_loser(record);
   if (core::holds(core::Guard::row_of_late_loser)) {
     recorder_.on_replaced({key, record, record.value.size(), false}, held);
   }

@@ -79,6 +79,12 @@ void StoredWrites::on_context(const core::Context& context) {
   }
 }
 
+void StoredWrites::on_loser(const core::Record& loser) {
+  on_context(loser.context);
+  // A delete may have ended a value of its own writer, which no context names.
+  if (loser.head.tombstone) on_context({loser.head.stamp});
+}
+
 void StoredWrites::end_batch(ports::Batch& batch) {
   if (batch.may_be_lost()) return;  // It changes no record, and must not need a sync.
   if (phase_ == Phase::restored) {

@@ -32,6 +32,8 @@ class StoredWrites {
   void on_change(const ports::Change& change);
   // A peer's record has replaced these writes, which may never have arrived here.
   void on_context(const core::Context& context);
+  // A peer's record has lost here. The winner need not name the writes that it had replaced.
+  void on_loser(const core::Record& loser);
   // Adds what must be saved to the batch that is being closed.
   void end_batch(ports::Batch& batch);
 
