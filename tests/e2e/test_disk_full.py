@@ -22,6 +22,7 @@ from resp import ReplyError  # noqa: E402
 from side_by_side import side_by_side  # noqa: E402
 
 DISK_MIB = 64
+NOBODY = 65534
 CHUNK = b"\0" * (1 << 16)
 IMAGES, IMAGE_BYTES = 400, 200_000  # More than the disk holds.
 checks = Checks()
@@ -56,11 +57,24 @@ class Disk:
 
 
 class Ext4Disk(Disk):
-    """The test runs as root, so it also fills the reserve, which df does not show as available."""
+    """The test runs as root, so it also fills the reserve, which df does not show as available. As on a disk of a usual
+    size, the reserve is larger than the ballast."""
 
     def mount(self):
         self.folder.parent.mkdir(parents=True, exist_ok=True)
-        return LoopDisk(self.folder.with_name("image"), self.folder, DISK_MIB).make() is None
+        return LoopDisk(self.folder.with_name("image"), self.folder, DISK_MIB).make("-m", "20") is None
+
+
+class DiskWithoutInodes(Disk):
+    def fill(self):
+        usage = os.statvfs(self.folder)
+        self.limit_inodes(usage.f_files - usage.f_ffree)
+
+    def free(self):
+        self.limit_inodes(10_000)
+
+    def limit_inodes(self, count):
+        subprocess.run(["mount", "-o", f"remount,nr_inodes={count}", self.folder], check=True)
 
 
 class Writer:
@@ -257,6 +271,52 @@ def regrow_ballast(cluster, disk):
         wait_until(lambda: ballast.stat().st_size > size - (1 << 20), 10, "the ballast has regrown")
 
 
+def restart_as_nobody(node):
+    """The daemon runs as the owner of its data directory."""
+    node.stop()
+    node.cluster.folder.parent.chmod(0o755)
+    subprocess.run(["chown", "-R", f"{NOBODY}:{NOBODY}", node.folder], check=True)
+    node.start().wait_ready()
+    contains(pathlib.Path(f"/proc/{node.pid()}/status").read_text(), f"Uid:\t{NOBODY}", "CapEff:\t0000000000000000")
+
+
+def run_without_new_files(cluster, disk, cause):
+    """The ballast is of no use on this disk. A delete makes the store want to flush."""
+    a, b = cluster.nodes
+    restart_as_nobody(b)
+    writers = Writer(a), Writer(b)
+    b.redis("HSET", "hash", "field", "value")
+    b.redis("MSET", *(word for number in range(100) for word in (f"old:{number}", 1)))
+    equal(writers[1].write(), None)
+    cluster.wait_linked().wait_equal()
+    disk.fill()
+    contains(wait_until(writers[1].write, 30, "a refusal"), cause)
+    old_keys = (f"old:{number}" for number in itertools.count())
+
+    def is_delete_refused():
+        try:
+            b.redis("DEL", next(old_keys))
+        except ReplyError as refusal:
+            return cause in str(refusal)
+        return False
+    wait_until(is_delete_refused, 30, "a refused delete", interval=0.3)
+    contains(b.cli("doctor").stdout, "writes are refused", "inodes" if "inodes" in cause else "% of the disk is free")
+
+    # The node's own state still fits into the log, so no listing waits behind a batch.
+    until = b.time_ms() + 3000
+    while b.time_ms() < until:
+        equal(writers[0].write(), None, "a write elsewhere")
+        equal(b.redis("KEYS", "hash*"), [b"hash"])
+        equal(b.redis("HVALS", "hash"), [b"value"])
+        equal(missing(b, writers[1].acknowledged), [])
+
+    disk.free()
+    wait_until(lambda: writers[1].write() is None, 30, "a write when there is space")
+    cluster.wait_equal()
+    for writer in writers:
+        equal(missing(b, writer.acknowledged), [], f"acknowledged on {writer.node.name}")
+
+
 def start_without_inodes(cluster, disk):
     b = cluster["b"]
     b.stop()
@@ -335,8 +395,15 @@ def main():
         ("a node that is full of expired values frees them, and catches up by itself", drop_expired_values, 2),
         ("if the live data does not fit, doctor says so, and a larger disk helps", enlarge_for_live_data, 2),
     ]
-    on_ext4 = functools.partial(on_small_disk, "the ballast regrows within root's reserve", regrow_ballast, 2, kind=Ext4Disk)
-    side_by_side(checks, on_ext4, *(functools.partial(on_small_disk, *case) for case in cases))
+    on_other_disks = [
+        (Ext4Disk, "the ballast regrows within root's reserve", regrow_ballast),
+        (Ext4Disk, "a node serves reads on a disk that root has filled, and recovers",
+         functools.partial(run_without_new_files, cause="ERR disk is 100 % full")),
+        (DiskWithoutInodes, "a node serves reads without free inodes, and recovers",
+         functools.partial(run_without_new_files, cause="ERR disk has no free inodes")),
+    ]
+    side_by_side(checks, *(functools.partial(on_small_disk, *case, 2, kind=kind) for kind, *case in on_other_disks),
+                 *(functools.partial(on_small_disk, *case) for case in cases))
     checks.end()
 
 

@@ -79,6 +79,7 @@ struct DiskOrders {
   std::mutex mutex;
   Rule rule;
   std::atomic<std::size_t> refused = 0;
+  std::atomic<bool> is_out_of_inodes = false;  // No file can be created.
 };
 
 class FaultFile final : public rocksdb::FSWritableFileOwnerWrapper {
@@ -197,6 +198,7 @@ class FaultFileSystem final : public rocksdb::FileSystemWrapper {
   rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
                                     std::unique_ptr<rocksdb::FSWritableFile>* result,
                                     rocksdb::IODebugContext* context) override {
+    if (orders.is_out_of_inodes) return rocksdb::IOStatus::NoSpace("no inodes");
     const auto number = diary.next_file();
     std::unique_ptr<rocksdb::FSWritableFile> file;
     auto status = diary.write({.kind = DiskStep::Kind::create, .file = number, .name = name}, [&] {

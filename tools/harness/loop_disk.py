@@ -21,8 +21,8 @@ class LoopDisk:
     def __init__(self, image, folder, mib):
         self.image, self.folder, self.mib = image, folder, mib
 
-    def make(self):
-        """Why the disk could not be made; nothing on success."""
+    def make(self, *options):
+        """Why the disk could not be made; nothing on success. `options` are for mkfs.ext4."""
         with contextlib.suppress(OSError):  # A container starts without these devices.
             for name, kind, device in [("loop-control", stat.S_IFCHR, os.makedev(10, 237)),
                                        *((f"loop{i}", stat.S_IFBLK, os.makedev(7, i)) for i in range(LOOPS))]:
@@ -31,7 +31,7 @@ class LoopDisk:
         with open(self.image, "wb") as file:
             file.truncate(self.mib << 20)
         try:
-            subprocess.run(["mkfs.ext4", "-q", self.image], check=True, capture_output=True, text=True)
+            subprocess.run(["mkfs.ext4", "-q", *options, self.image], check=True, capture_output=True, text=True)
             self.folder.mkdir(parents=True)
             self.mount()
         except FileNotFoundError as error:

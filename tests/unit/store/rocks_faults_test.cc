@@ -191,6 +191,59 @@ TEST_CASE("on a full disk a write is refused, a patient write waits, and nothing
   }
 }
 
+TEST_CASE("the store goes on after it could not create a new log") {
+  Faulty faulty;
+  faulty.disk.orders().is_out_of_inodes = true;
+  std::uint64_t next = 1;
+  while (faulty.store->write(Faulty::batch(next, 2000)).value() == ports::WriteOutcome::written)
+    ++next;
+
+  std::atomic<bool> is_written = false;
+  std::jthread patient{
+      [&] { is_written = faulty.store->write_blocking(Faulty::batch(next)).has_value(); }};
+  while (!faulty.store->measure_disk().is_out_of_space) std::this_thread::yield();
+  CHECK(faulty.has(1));
+  faulty.disk.orders().is_out_of_inodes = false;
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes{1};
+  while (!is_written && std::chrono::steady_clock::now() < deadline) std::this_thread::yield();
+  faulty.store->stop_waiting();
+  patient.join();
+
+  REQUIRE(is_written);
+  faulty.open();
+  for (std::uint64_t number = 1; number <= next; ++number) CHECK(faulty.has(number));
+}
+
+TEST_CASE("a sync that has begun when an append finds the disk full waits for space") {
+  Faulty faulty;
+  REQUIRE(faulty.store->write(Faulty::batch(1)).has_value());
+  auto& orders = faulty.disk.orders();
+  std::atomic<bool> is_syncing = false;
+  std::latch may_finish{1};
+  orders.set([&](Act act, const std::string&) {
+    if (act == Act::append) return IOStatus::NoSpace("no room");
+    if (act != Act::sync || is_syncing.exchange(true)) return IOStatus::OK();
+    orders.mutex.unlock();  // Lets the append come in between.
+    may_finish.wait();
+    orders.mutex.lock();
+    return IOStatus::OK();
+  });
+  std::jthread first{[&] { CHECK(faulty.store->sync().has_value()); }};
+  while (!is_syncing) std::this_thread::yield();
+  std::jthread second{[&] { CHECK(faulty.store->sync().has_value()); }};
+  // Nothing outside RocksDB can see that the second sync waits for the first.
+  std::this_thread::sleep_for(std::chrono::milliseconds{200});
+  CHECK(faulty.store->write(Faulty::batch(2)) == ports::WriteOutcome::refused);
+  may_finish.count_down();
+  first.join();
+  faulty.heal();
+  second.join();
+
+  REQUIRE(faulty.store->write_blocking(Faulty::batch(2)).has_value());
+  faulty.open();
+  CHECK((faulty.has(1) && faulty.has(2)));
+}
+
 TEST_CASE("a flush on a full disk stops writes, which continue when there is space") {
   Faulty faulty;
   faulty.fill(".sst");
