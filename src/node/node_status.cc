@@ -125,6 +125,7 @@ Status Node::status(core::Now now, Members members) {
   if (refusal) status.refuses_writes = reason_of(*refusal);
   status.is_disk_low = storage_.disk.is_low_on_space();
   status.is_disk_full = storage_.disk.is_full();
+  status.is_out_of_inodes = storage_.disk.is_out_of_inodes();
   status.disk_free_bytes = storage_.disk.free_bytes();
   status.disk_total_bytes = storage_.disk.total_bytes();
   status.disk_reserve_bytes = storage_.disk.reserve_bytes();

@@ -686,6 +686,10 @@ std::optional<Finding> disk(const Facts& facts, const std::string& data_dir) {
   const auto text = std::to_string(judged.value) + " % of the disk is free";
   const auto fix = advice_about_disk(status);
   const auto path = data_dir.empty() ? "" : " (data_dir is " + data_dir + ")";
+  if (status.is_out_of_inodes) {
+    return Finding{"disk", Level::failure, "the disk has no free inodes: writes are refused" + path,
+                   "delete other files from the disk that holds data_dir; check df -i"};
+  }
   if (status.is_disk_full)
     return Finding{"disk", Level::failure, text + ": writes are refused" + path, fix};
   if (status.is_disk_low)

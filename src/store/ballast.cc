@@ -3,9 +3,11 @@
 #include <fcntl.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <filesystem>
 #include <limits>
 #include <mutex>
@@ -30,6 +32,16 @@ constexpr std::uint64_t log_allocation_bytes = 256 * 1024;
 
 std::uint64_t rounded_up_to(std::uint64_t bytes, std::uint64_t step) {
   return (bytes + step - 1) / step * step;
+}
+
+// Allocates the bytes in a file that is gone afterwards. Any other error counts as success.
+bool try_allocate(const fs::path& path, std::uint64_t bytes) {
+  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+  if (file < 0) return errno != ENOSPC;
+  ::unlink(path.c_str());
+  const int failure = ::posix_fallocate(file, 0, static_cast<off_t>(bytes));
+  ::close(file);
+  return failure != ENOSPC;
 }
 
 // Allocates the space before each append, because an append that has failed cannot be repeated.
@@ -104,6 +116,25 @@ DiskUse Ballast::measure() const {
   const auto space = fs::space(directory_, error);
   if (error) return {};
   return {.free_bytes = space.available, .total_bytes = space.capacity};
+}
+
+bool Ballast::is_out_of_inodes() const {
+  // A table for each family, blob files, a log, and RocksDB's own files, with some to spare.
+  constexpr std::uint64_t inodes_min = 32;
+  constexpr std::uint64_t blocks_min = 256;  // XFS has no inodes because it has no space.
+  struct statvfs disk{};
+  // Some file systems have no fixed number of inodes.
+  if (::statvfs(directory_.c_str(), &disk) != 0 || disk.f_files == 0) return false;
+  return disk.f_favail < inodes_min && disk.f_bavail >= blocks_min;
+}
+
+bool Ballast::has_space_for(std::uint64_t wanted) const {
+  if (is_out_of_inodes()) return false;
+  const auto trial = fs::path{directory_} / "ballast.trial";
+  bool fits = try_allocate(trial, wanted);
+  while (!fits && lend(std::max(wanted, log_allocation_bytes))) fits = try_allocate(trial, wanted);
+  regrow();
+  return fits;
 }
 
 std::uint64_t Ballast::full_bytes() const {

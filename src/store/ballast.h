@@ -20,8 +20,9 @@ struct DiskUse {
   std::uint64_t free_bytes = 0;   // For us, without the superuser's reserve.
   std::uint64_t total_bytes = 0;  // 0: unknown.
   // The disk has refused a write, a flush or a compaction, or has too little space left to merge
-  // further deletes.
+  // further deletes, or is out of inodes.
   bool is_out_of_space = false;
+  bool is_out_of_inodes = false;  // See Ballast::is_out_of_inodes.
   // Space is available again, but RocksDB has not resumed. The process must be restarted.
   bool is_stuck = false;
   // The free space that the store needs to flush, compact and delete.
@@ -38,8 +39,13 @@ class Ballast {
   // On the disk that holds `directory`. Creates no file yet.
   explicit Ballast(const std::string& directory);
 
-  // Leaves `is_out_of_space` unset, which only the store knows.
+  // Sets only `free_bytes` and `total_bytes`.
   DiskUse measure() const;
+  // Whether the disk has free space, but too few inodes for the files of a flush or a start.
+  bool is_out_of_inodes() const;
+  // Blocks. Whether the disk would take new files of this total size, with the ballast's help. Only
+  // an attempt tells: on an ext4 disk that root has filled, lent space goes to root's reserve.
+  bool has_space_for(std::uint64_t bytes) const;
   // Blocks. Creates the file if the disk has several times its size free, or else regrows it.
   void allocate() const;
   // Blocks. Frees all its space; false if there was no file. The file is deleted, and so does not

@@ -9,7 +9,6 @@
 #include <rocksdb/table.h>
 #include <rocksdb/table_properties.h>
 #include <rocksdb/write_buffer_manager.h>
-#include <sys/statvfs.h>
 
 #include <algorithm>
 #include <bit>
@@ -18,6 +17,7 @@
 #include <memory>
 
 #include "core/little_endian.h"
+#include "store/ballast.h"
 #include "store/encoding/history_row.h"
 #include "store/encoding/stored_record.h"
 #include "store/limits.h"
@@ -191,15 +191,6 @@ class EndCollectors final : public rocksdb::TablePropertiesCollectorFactory {
   }
 };
 
-// The kernel reports this as a full disk, too.
-bool is_out_of_inodes(const std::string& path) {
-  constexpr std::uint64_t inodes_min = 16;   // RocksDB may have deleted its unfinished files.
-  constexpr std::uint64_t blocks_min = 256;  // XFS has no inodes because it has no space.
-  struct statvfs disk{};
-  if (::statvfs(path.c_str(), &disk) != 0 || disk.f_files == 0) return false;
-  return disk.f_favail < inodes_min && disk.f_bavail >= blocks_min;
-}
-
 rocksdb::CacheEntryRoleOptions charged() {
   return {.charged = rocksdb::CacheEntryRoleOptions::Decision::kEnabled};
 }
@@ -333,7 +324,8 @@ std::unexpected<core::Error> failure(const rocksdb::Status& status, const std::s
   if (is_lock) {
     return core::fail(core::Errc::locked, "the store at " + path + " is locked by another process");
   }
-  if (is_no_space(status) && is_out_of_inodes(path)) {
+  // The kernel reports this as a full disk, too.
+  if (is_no_space(status) && Ballast{path}.is_out_of_inodes()) {
     return core::fail(core::Errc::unavailable,
                       fmt::format("the disk has no free inodes, so the store at {} cannot "
                                   "continue; check df -i, and remove files. {}",

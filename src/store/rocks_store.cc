@@ -45,6 +45,7 @@ namespace {
 
 constexpr auto space_check_interval = 200ms;  // Between two checks for free space.
 constexpr std::uint64_t free_bytes_to_resume = 1024 * 1024;
+constexpr std::uint64_t smallest_flush_bytes = 64 * 1024;  // A few tables, and the next log.
 // free_space() rewrites the records when one of this many is stale. If it is urgent, it also does
 // when that would add this part to the free space. Less would hardly help to accept writes again.
 constexpr std::uint64_t stale_share = 64;
@@ -74,12 +75,26 @@ struct Round {
 // See Reclaimer::has_left_garbage and has_left_some.
 enum class RoundEnd : std::uint8_t { done, garbage_left, steps_left };
 
+// RocksDB does not touch a log again after an append or a sync has failed. This status says only
+// that; the call that failed reports the cause.
+bool is_after_failure(const rocksdb::Status& status) {
+  return status.IsIOError() && status.ToString().contains("Writer has previous error");
+}
+
 // Records whether a write failed because the disk is full. Turns off RocksDB's own recovery, which
 // would interfere with await_space.
 class NoSpaceListener final : public rocksdb::EventListener {
  public:
   void OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status* status) override {
-    note(*status);
+    // RocksDB takes two errors for fatal, although nothing is lost: that it cannot create the next
+    // log, and that a sync has come just after a failed append. It could then never resume. If that
+    // append has failed for another reason than a full disk, its own error is still fatal.
+    constexpr auto resumable = rocksdb::Status::Severity::kHardError;
+    if (is_after_failure(*status)) {
+      *status = rocksdb::Status{rocksdb::Status::NoSpace(), resumable};
+    } else if (note(*status) && status->severity() > resumable) {
+      *status = rocksdb::Status{*status, resumable};
+    }
   }
   void OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason, rocksdb::Status,
                             bool* recovers_itself) override {
@@ -89,10 +104,12 @@ class NoSpaceListener final : public rocksdb::EventListener {
   bool note(const rocksdb::Status& status) {
     if (!is_no_space(status)) return false;
     is_there = true;
+    ++times;
     return true;
   }
 
   std::atomic<bool> is_there{false};
+  std::atomic<std::uint64_t> times{0};  // How often it was noted.
 };
 
 // Compactions leave most of the processor to clients and flushes.
@@ -484,7 +501,7 @@ bool Impl::may_resume() const {
     std::uint64_t jobs = 0;
     if (db->GetIntProperty(running, &jobs) && jobs > 0) return false;
   }
-  return free_bytes() >= free_bytes_to_resume;
+  return free_bytes() >= free_bytes_to_resume && !ballast.is_out_of_inodes();
 }
 
 // With the ballast. More than enough if the file system does not tell.
@@ -510,8 +527,9 @@ rocksdb::Status Impl::resume() {
 bool Impl::is_stuck(const DiskUse& use) const {
   const auto needed = memory.memtables->memory_usage() + free_bytes_to_resume;
   const bool has_free_space = use.total_bytes == 0 || use.free_bytes + ballast.bytes() >= needed;
+  if (!has_free_space || use.is_out_of_inodes) return false;
   const auto since = resumes_since.load();
-  return has_free_space && since != std::chrono::steady_clock::time_point{} &&
+  return since != std::chrono::steady_clock::time_point{} &&
          std::chrono::steady_clock::now() - since > resume_timeout;
 }
 
@@ -552,7 +570,7 @@ core::Result<void> Impl::await_space() {
 
 // Blocks. No other thread may write meanwhile.
 core::Result<void> Impl::end_log() {
-  if (!is_log_full()) return {};
+  if (want->is_there || !is_log_full()) return {};  // See flush_between_writes.
   STARLING_TRY(result_of(db->SyncWAL(), path));
   // A writer that is faster than the flushes waits here. So does one who may find the disk full: if
   // his write fails just after it has scheduled a flush, RocksDB forgets that flush, and resume()
@@ -620,6 +638,9 @@ core::Result<void> Impl::flush_between_writes() {
 
 // Blocks.
 core::Result<RoundEnd> Impl::reclaim(const Round& round) {
+  // A flush that fails stops all writes, and listings wait behind them. The present log has
+  // allocated its space in advance, so it can still take the node's own state.
+  if (!ballast.has_space_for(smallest_flush_bytes)) return RoundEnd::steps_left;
   std::unique_lock lock{writing};  // A batch is counted as stale before it is written.
   STARLING_TRY(flush_between_writes());
   if (want->is_there) return RoundEnd::steps_left;
@@ -723,10 +744,17 @@ core::Result<void> RocksStore::sync() {
     // RocksDB cannot sync a log after a failed append, so none may fail between here and the sync.
     std::unique_lock lock{impl_->writing, std::defer_lock};
     if (impl_->is_nearly_full) lock.lock();
+    const auto times_full = impl_->want->times.load();
     if (impl_->want->is_there) continue;
+    const auto status = impl_->db->SyncWAL();
+    if (is_after_failure(status)) {
+      // The disk may have filled since it was measured. The writer knows, once it has returned.
+      if (!lock) lock.lock();
+      if (impl_->want->times != times_full) continue;
+    }
     // A failed sync is final, whatever the reason: the kernel may have marked the lost pages clean,
     // and a second call would falsely succeed.
-    return result_of(impl_->db->SyncWAL(), impl_->path);
+    return result_of(status, impl_->path);
   }
 }
 
@@ -742,7 +770,8 @@ core::Result<void> RocksStore::checkpoint(const std::string& folder) const {
 
 DiskUse RocksStore::measure_disk() {
   auto use = impl_->ballast.measure();
-  use.is_out_of_space = impl_->want->is_there || impl_->is_exhausted();
+  use.is_out_of_inodes = impl_->ballast.is_out_of_inodes();
+  use.is_out_of_space = impl_->want->is_there || impl_->is_exhausted() || use.is_out_of_inodes;
   use.is_stuck = impl_->is_stuck(use);
   use.needed_bytes = impl_->needed_bytes();
   impl_->is_nearly_full = use.total_bytes != 0 && use.free_bytes < use.needed_bytes;
@@ -811,7 +840,7 @@ RocksHistory::Bounds Impl::history_bounds() const {
   return {.bytes = bytes,
           .recent_bytes = std::min(limits::recent_factor * bytes, most),
           .missing_bytes = wanted - there,
-          .spare_bytes = disk.free_bytes - there};
+          .spare_bytes = ballast.is_out_of_inodes() ? 0 : disk.free_bytes - there};
 }
 
 core::Result<void> RocksStore::trim_history(core::WallTime now, bool is_undoing) {

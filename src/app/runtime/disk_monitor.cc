@@ -104,7 +104,7 @@ void DiskMonitor::report(const store::DiskUse& disk) {
   has_ample_space_ = disk.free_bytes >= disk.needed_bytes + ample_bytes;
   parts_.driver.deliver(node::DiskMeasured{disk.free_bytes, disk.total_bytes, disk.is_out_of_space,
                                            disk.needed_bytes, times_freed_, disk.history,
-                                           disk.transient_bytes});
+                                           disk.transient_bytes, disk.is_out_of_inodes});
 }
 
 void DiskMonitor::trim_history() {

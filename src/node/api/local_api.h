@@ -46,8 +46,9 @@ struct Refused {
   // For disk_full: the disk usage in percent. For alone: the size in bytes of the unconfirmed
   // writes, if the call timed out waiting behind them.
   std::uint64_t amount = 0;
-  core::Hlc written{};    // For unconfirmed: as in Answer.
-  PairProblem problem{};  // For alone and unconfirmed.
+  core::Hlc written{};            // For unconfirmed: as in Answer.
+  PairProblem problem{};          // For alone and unconfirmed.
+  bool is_out_of_inodes = false;  // For disk_full.
 };
 
 // ---- answers; those of a comparison are in diff/result.h ----------------------------------------

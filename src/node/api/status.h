@@ -256,6 +256,7 @@ struct Status {
   std::optional<replica::Refusal> write_refusal{};  // The same, as a code.
   bool is_disk_low = false;                         // Repair brings the node only what fits.
   bool is_disk_full = false;                        // In addition, it refuses writes.
+  bool is_out_of_inodes = false;                    // That is why the disk counts as full.
   std::uint64_t disk_free_bytes = 0;
   std::uint64_t disk_reserve_bytes = 0;
   std::uint64_t disk_total_bytes = 0;  // 0: not measured yet.

@@ -291,7 +291,9 @@ std::optional<Refused> CallAccess::refusal(bool needs_space) const {
   if (!why && needs_second_host(call_->ack) && sync_replication_.turns_away(*call_))
     return sync_replication_.refusal(call_->ack);
   if (!why) return std::nullopt;
-  return Refused{*why, replica_.writer.amount_of(*why)};
+  return Refused{.why = *why,
+                 .amount = replica_.writer.amount_of(*why),
+                 .is_out_of_inodes = replica_.storage.disk.is_out_of_inodes()};
 }
 
 std::uint64_t CallAccess::live_records(core::Space database) const {

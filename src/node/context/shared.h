@@ -90,7 +90,9 @@ struct Shared {
     answer(reply_to, refused);
   }
   void refuse(const ReplyTo& reply_to, Refusal why) {
-    refuse(reply_to, Refused{why, replica.writer.amount_of(why)});
+    refuse(reply_to, Refused{.why = why,
+                             .amount = replica.writer.amount_of(why),
+                             .is_out_of_inodes = replica.storage.disk.is_out_of_inodes()});
   }
 
   // The node's only reader of the rescue list and the conflict journal. It waits until the batch is

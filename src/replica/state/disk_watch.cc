@@ -38,7 +38,10 @@ bool DiskWatch::on_measured(const DiskMeasured& measured) {
     state = State::full;
   reserve_ = bounds.full;
   is_out_of_space_ = measured.is_out_of_space;
-  return std::exchange(state_, state) != state;
+  const bool has_changed = state != state_ || measured.is_out_of_inodes != is_out_of_inodes_;
+  state_ = state;
+  is_out_of_inodes_ = measured.is_out_of_inodes;
+  return has_changed;
 }
 
 void DiskWatch::lend_reserve(std::uint64_t bytes) {
@@ -60,6 +63,11 @@ std::uint64_t DiskWatch::used_percent() const {
 }
 
 core::Notice DiskWatch::notice() const {
+  if (is_out_of_inodes_) {
+    return {core::Severity::alarm, "disk",
+            "the disk has no free inodes: writes and deletes are refused until other files are "
+            "removed; reads still work. Check df -i"};
+  }
   const auto used = "the disk is " + std::to_string(used_percent()) + " % full: ";
   if (is_full()) {
     return {core::Severity::alarm, "disk",

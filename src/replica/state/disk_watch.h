@@ -31,7 +31,7 @@ class DiskWatch {
   DiskWatch() = default;
   explicit DiskWatch(const Bounds& bounds) : bounds_{bounds} {}
 
-  // Returns whether the state has changed.
+  // Returns whether the state or is_out_of_inodes() has changed.
   bool on_measured(const DiskMeasured& measured);
   // The store is about to use these bytes until it next frees space. They do not make the disk
   // full.
@@ -45,6 +45,7 @@ class DiskWatch {
   bool is_almost_full() const { return is_full() || free_ < margin_end_bytes(); }
   // The disk has refused changes that the store still holds.
   bool is_out_of_space() const { return is_out_of_space_; }
+  bool is_out_of_inodes() const { return is_out_of_inodes_; }
   // Whether the disk can take values from peers. Half of the reserve is left for deletes.
   bool has_space_for_peers() const {
     return !is_out_of_space_ && (total_ == 0 || free_ >= reserve_ / 2);
@@ -69,6 +70,7 @@ class DiskWatch {
   Bounds bounds_;
   State state_ = State::normal;
   bool is_out_of_space_ = false;
+  bool is_out_of_inodes_ = false;
   std::uint64_t reserve_ = 0;  // The bound of `full` at the last measurement.
   std::uint64_t free_ = 0;
   std::uint64_t total_ = 0;  // 0: never measured.

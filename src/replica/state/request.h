@@ -123,6 +123,7 @@ struct DiskMeasured {
   ports::HistoryUsage history{};
   // Not free now, but again as soon as the running flushes and compactions are done.
   std::uint64_t transient_bytes = 0;
+  bool is_out_of_inodes = false;  // That is why it is out of space, however many bytes are free.
 };
 
 }

@@ -73,6 +73,10 @@ std::string text_of(const node::Refused& refused) {
       return "ERR the stored record is corrupt; repair will replace it with a peer's copy. A "
              "satellite's own keys are not repaired: write the key again, or delete it";
     case node::Refusal::disk_full:
+      if (refused.is_out_of_inodes) {
+        return "ERR disk has no free inodes, so writes and deletes are refused until other files "
+               "are removed; see starling doctor";
+      }
       return "ERR disk is " + amount +
              " % full, so writes are refused until space is freed. DEL, UNLINK and trims are "
              "refused too if the reserved space runs out; see starling doctor";
