@@ -10,6 +10,8 @@ import itertools
 import os
 import pathlib
 import shutil
+import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -317,14 +319,33 @@ def run_without_new_files(cluster, disk, cause):
         equal(missing(b, writer.acknowledged), [], f"acknowledged on {writer.node.name}")
 
 
-def start_without_inodes(cluster, disk):
+def start_without_new_files(cluster, disk, cause):
+    """The last write is only in the log, which a start must copy into a table."""
     b = cluster["b"]
-    b.stop()
-    usage = os.statvfs(disk.folder)
-    subprocess.run(["mount", "-o", f"remount,nr_inodes={usage.f_files - usage.f_ffree}", disk.folder], check=True)
+    restart_as_nobody(b)
+    b.redis("SET", "kept", 1)
+    b.kill()
+    disk.fill()
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(str(b.folder / "notify"))
+        (b.folder / "notify").chmod(0o666)
+        systemd.settimeout(30)
+        b.wrapper = ["env", f"NOTIFY_SOCKET={b.folder / 'notify'}"]
+        b.start()
+        for _ in range(2):
+            contains(systemd.recv(4096).decode(), "READY=1", "WATCHDOG=1", "STATUS=waiting", cause)
+    contains(b.log(), cause, "starts by itself")
+    b.kill(signal.SIGTERM, wait=5)
+    equal(b.exit_code(), 0, "exit code of who was stopped while waiting")
+
+    b.wrapper = []
     b.start()
-    wait_until(lambda: not b.is_running(), 30, "the exit")
-    contains(b.log(), "no free inodes")
+    wait_until(lambda: b.log().count("starts by itself") == 2, 30, "another wait")
+    disk.free()
+    b.wait_ready()
+    equal(b.redis("GET", "kept"), b"1")
+    wait_until(lambda: Writer(b).write() is None, 30, "a write when there is space")
+    cluster.wait_linked().wait_equal()
 
 
 def rejoin_without_space(cluster, disk):
@@ -388,7 +409,6 @@ def main():
         ("a node reports its full disk, serves reads, restarts, recovers, and loses no write", play, 2),
         ("it starts although another program takes every free byte", greedy_neighbour, 2),
         ("the ballast takes back the space that it has lent", regrow_ballast, 2),
-        ("a node says so if its disk has no free inodes", start_without_inodes, 2),
         ("a removed node rejoins although its disk has no free byte", rejoin_without_space, 2),
         ("a worker can record the job that it has popped", popped_job, 2, {"queues.allow_pops": [""]}),
         ("a full node purges once a lost member is forgotten", purge_on_full_disk, 3, {"disk_full": "16MiB", "disk_tight": "20MiB"}),
@@ -401,6 +421,8 @@ def main():
          functools.partial(run_without_new_files, cause="ERR disk is 100 % full")),
         (DiskWithoutInodes, "a node serves reads without free inodes, and recovers",
          functools.partial(run_without_new_files, cause="ERR disk has no free inodes")),
+        (Ext4Disk, "a start waits on a disk that root has filled", functools.partial(start_without_new_files, cause="disk is full")),
+        (DiskWithoutInodes, "a start waits for free inodes", functools.partial(start_without_new_files, cause="no free inodes")),
     ]
     side_by_side(checks, *(functools.partial(on_small_disk, *case, 2, kind=kind) for kind, *case in on_other_disks),
                  *(functools.partial(on_small_disk, *case) for case in cases))
