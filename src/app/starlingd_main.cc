@@ -1,6 +1,6 @@
 // The daemon: configuration in, exit code out.
 //   0   stopped by a signal
-//   1   could not start, or the disk failed
+//   1   could not start, or the disk failed. A disk that is only full makes it wait instead
 //   78  a restart would not help: the configuration is invalid, the data directory does not fit it,
 //       or its store has another format or is damaged beyond repair
 
@@ -16,6 +16,7 @@
 #include <filesystem>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 
 #if __has_feature(address_sanitizer)
@@ -29,6 +30,7 @@
 #include "app/data_dir/permissions.h"
 #include "app/runtime/process.h"
 #include "config/load.h"
+#include "store/rocks_store.h"
 
 // Options for jemalloc, if it is linked. Two arenas, and unused memory is returned quickly:
 // otherwise the resident size stays at its peak. Measured in store/README.md.
@@ -167,6 +169,33 @@ starling::core::Result<starling::config::StartOptions> load_as_owner(
   return loaded;
 }
 
+[[noreturn]] void restart() {
+  const auto failure = starling::app::execute_again();
+  std::_Exit(print_error(std::string{"cannot restart: "} + std::strerror(failure), exit_failed));
+}
+
+// The node cannot serve even reads before its store has taken its first batch. A new process
+// repeats the whole start, which is safe because a power cut may interrupt it at any point, too.
+[[noreturn]] void restart_when_space_is_free(const std::string& data_dir, const std::string& why,
+                                             starling::telemetry::Log& log) {
+  using starling::store::has_space_to_open;
+  using namespace std::chrono_literals;
+  starling::app::exit_on_stop_signals();
+  // If the space seems to be there, this start needs more than usual, as for a repair. That may
+  // write much before it fails again.
+  const auto earliest = std::chrono::steady_clock::now() + (has_space_to_open(data_dir) ? 60s : 0s);
+  log.write(starling::core::Severity::alarm,
+            "waiting for space on the disk; the node serves no clients until then, and starts by "
+            "itself",
+            {{"err", why}}, wall());
+  log.close();
+  do {
+    starling::app::Supervisor{}.busy("waiting: " + why);
+    std::this_thread::sleep_for(1s);
+  } while (std::chrono::steady_clock::now() < earliest || !has_space_to_open(data_dir));
+  restart();
+}
+
 // Returns the exit code, or does not return.
 int run(int argc, char** argv) {
   namespace config = starling::config;
@@ -194,10 +223,15 @@ int run(int argc, char** argv) {
     log.write(core::Severity::warning, warning, {}, wall());
   }
   app::exit_on_stop_signals();  // Until the daemon runs, there is nothing to finish.
+  const auto data_dir = settings.data_dir;
   auto assembly =
       app::Assembly::build(std::move(surroundings), *std::move(start_options), log, spoken);
+  if (!assembly && assembly.error().code == core::Errc::no_space)
+    restart_when_space_is_free(data_dir, assembly.error().detail, log);
   if (!assembly) return print_error(assembly.error().detail, exit_code_of(assembly.error()));
   const auto end = (*assembly)->run();
+  if (!end && end.error().code == core::Errc::no_space)
+    restart_when_space_is_free(data_dir, end.error().detail, log);
   log.close();  // Writes the queued lines.
 #if __has_feature(address_sanitizer)
   __lsan_do_leak_check();  // _Exit would skip it.
@@ -206,8 +240,7 @@ int run(int argc, char** argv) {
   // for the disk. Nothing depends on them: acknowledged writes are in the log of the store.
   if (!end) std::_Exit(print_error(end.error().detail, exit_code_of(end.error())));
   if (*end == app::Assembly::End::stopped) std::_Exit(0);
-  const auto failure = app::execute_again();
-  std::_Exit(print_error(std::string{"cannot restart: "} + std::strerror(failure), exit_failed));
+  restart();
 }
 
 }

@@ -26,6 +26,8 @@ const char* name_of(Errc code) {
       return "io";
     case Errc::bad_setting:
       return "bad setting";
+    case Errc::no_space:
+      return "no space";
   }
   return "unknown";
 }

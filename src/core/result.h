@@ -21,6 +21,7 @@ enum class Errc {
   corrupt,         // Stored bytes fail their check.
   io,              // The disk or the network failed.
   bad_setting,     // The configuration is wrong.
+  no_space,        // The disk has no free block or no free inode.
 };
 
 const char* name_of(Errc code);

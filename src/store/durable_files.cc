@@ -11,7 +11,9 @@ namespace starling::store {
 
 std::unexpected<core::Error> file_error(const std::filesystem::path& path,
                                         const std::error_code& error) {
-  return core::fail(core::Errc::io, path.string() + ": " + error.message());
+  const bool is_full = error == std::errc::no_space_on_device;
+  return core::fail(is_full ? core::Errc::no_space : core::Errc::io,
+                    path.string() + ": " + error.message());
 }
 
 core::Result<void> make_durable(const std::filesystem::path& path) {
@@ -30,9 +32,11 @@ std::string first_line_of(const std::filesystem::path& path) {
 }
 
 core::Result<void> write_file(const std::filesystem::path& path, const std::string& text) {
+  errno = 0;
   std::ofstream file{path, std::ios::binary};
   file << text;
   file.close();
+  if (!file && errno == ENOSPC) return file_error(path, {ENOSPC, std::generic_category()});
   if (!file) return core::fail(core::Errc::io, path.string() + " cannot be written");
   return make_durable(path);
 }

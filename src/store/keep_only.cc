@@ -65,12 +65,12 @@ core::Result<void> keep_only(std::unique_ptr<RocksStore>& store, const RocksOpti
   auto beside = options;
   beside.path = mended_directory(options.path);
   const auto copied = copy_part(*store, beside, std::move(part), progress);
-  if (!copied && copied.error().code == core::Errc::unavailable) {
+  if (!copied && copied.error().code == core::Errc::no_space) {
     std::error_code ignored;  // The next start removes it, too.
     std::filesystem::remove_all(beside.path, ignored);
-    return core::fail(core::Errc::unavailable,
+    return core::fail(core::Errc::no_space,
                       "there is no space to copy the keys that are to be kept in " + options.path +
-                          ". Free up disk space, then restart");
+                          ". Free up disk space");
   }
   STARLING_TRY(copied);
   STARLING_TRY(declare_whole(options.path, {}));

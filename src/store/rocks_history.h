@@ -30,7 +30,7 @@ struct Database {
   const std::string& path;
   rocksdb::DB& db;
   const std::vector<rocksdb::ColumnFamilyHandle*>& families;  // By Family.
-  // Blocks. No other thread writes while the batch is composed. `unavailable`: the disk is full, or
+  // Blocks. No other thread writes while the batch is composed. `no_space`: the disk is full, or
   // the process is ending.
   std::function<core::Result<void>(const Compose&, bool is_synced)> write;
   // Adds the deletion of a large value to a batch.
@@ -118,7 +118,7 @@ class RocksHistory {
   // Drops all rows that have been flushed, and all values.
   core::Result<void> drop_all();
   // Deletes the files of the history and of the conflict journal, after writing their entries from
-  // after `up_to` again. `unavailable`: call it again.
+  // after `up_to` again. `no_space` or `unavailable`: call it again.
   core::Result<void> erase(core::Hlc up_to);
   // After drop_all(): removes the ledger, and forgets that rows were dropped.
   core::Result<void> forget();

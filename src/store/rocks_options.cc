@@ -326,14 +326,14 @@ std::unexpected<core::Error> failure(const rocksdb::Status& status, const std::s
   }
   // The kernel reports this as a full disk, too.
   if (is_no_space(status) && Ballast{path}.is_out_of_inodes()) {
-    return core::fail(core::Errc::unavailable,
+    return core::fail(core::Errc::no_space,
                       fmt::format("the disk has no free inodes, so the store at {} cannot "
                                   "continue; check df -i, and remove files. {}",
                                   path, text));
   }
   if (is_no_space(status)) {
     return core::fail(
-        core::Errc::unavailable,
+        core::Errc::no_space,
         fmt::format("the disk is full, so the store at {} cannot continue; free up disk space. {}",
                     path, text));
   }

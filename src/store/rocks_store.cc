@@ -554,7 +554,7 @@ std::uint64_t Impl::needed_bytes() const {
 core::Result<void> Impl::await_space() {
   std::unique_lock lock{space_mutex};
   while (want->is_there) {
-    if (is_ending) return core::fail(core::Errc::unavailable, "the disk is full: " + path);
+    if (is_ending) return core::fail(core::Errc::no_space, "the disk is full: " + path);
     ballast.drop();
     const auto status = may_resume() ? resume() : rocksdb::Status::NoSpace();
     if (status.ok()) {
@@ -849,7 +849,7 @@ core::Result<void> RocksStore::trim_history(core::WallTime now, bool is_undoing)
     auto bounds = impl_->history_bounds();
     bounds.is_held = is_undoing;
     const auto has_merged = impl_->history->trim(bounds, core::Hlc::from_ms(ms));
-    if (!has_merged && has_merged.error().code != core::Errc::unavailable)
+    if (!has_merged && has_merged.error().code != core::Errc::no_space)
       return std::unexpected(has_merged.error());
     if (!has_merged.value_or(false)) break;
   }
@@ -868,7 +868,9 @@ core::Result<void> RocksStore::drop_history_and_journal(core::Hlc up_to) {
     STARLING_TRY(impl_->await_space());
     auto done = impl_->flush_logs();
     if (done) done = impl_->history->erase(up_to);
-    if (done || done.error().code != core::Errc::unavailable || impl_->is_ending) return done;
+    if (done || impl_->is_ending) return done;
+    const auto code = done.error().code;
+    if (code != core::Errc::no_space && code != core::Errc::unavailable) return done;
     std::this_thread::sleep_for(space_check_interval);
   }
 }
@@ -903,6 +905,18 @@ bool is_rocksdb_debug_build() {
 #else
   return false;
 #endif
+}
+
+bool has_space_to_open(const std::string& path) {
+  // A start copies the logs into tables, in which small entries are larger, and the manifest.
+  std::uint64_t copied_bytes = 0;
+  std::error_code error;
+  for (const auto& file : std::filesystem::directory_iterator{path, error}) {
+    const auto name = file.path().filename().string();
+    if (!name.ends_with(".log") && !name.starts_with("MANIFEST-")) continue;
+    if (const auto bytes = file.file_size(error); !error) copied_bytes += bytes;
+  }
+  return Ballast{path}.has_space_for(2 * copied_bytes + free_bytes_to_resume);
 }
 
 core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& options) {

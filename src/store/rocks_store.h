@@ -45,6 +45,11 @@ struct RocksOptions {
 // write needs a third more processor time.
 bool is_rocksdb_debug_build();
 
+// Blocks. Whether the disk has the blocks and inodes to open the store at `path`, unless that needs
+// a repair. Ask before trying again after `no_space`: each failed attempt may leave files behind,
+// which RocksDB deletes only once it has opened the store.
+bool has_space_to_open(const std::string& path);
+
 // RocksDB's current memory use, within the limits that follow from `memory_bytes`.
 struct MemoryUse {
   std::size_t cache_bytes = 0;  // Blocks, filters, indexes, blobs; memtables are charged to it.

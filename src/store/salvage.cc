@@ -38,11 +38,11 @@ constexpr std::size_t batch_bytes = 1024 * 1024;
 
 std::unexpected<core::Error> no_space(const std::string& path) {
   return core::fail(
-      core::Errc::unavailable,
+      core::Errc::no_space,
       "the store at " + path +
           " is damaged, and there is no space to repair it. A repair needs at least as much "
           "free space as the store occupies. Free up disk space without deleting any "
-          "of the store's files, then restart");
+          "of the store's files");
 }
 
 std::unexpected<core::Error> failure(const std::string& path, const rocksdb::Status& status) {
@@ -432,7 +432,7 @@ core::Result<Salvage> salvage(const RocksOptions& options, const Progress& progr
     return Copy{*damaged_store, *fresh, progress}.run();
   };
   auto copied = copy();
-  if (!copied && copied.error().code == core::Errc::unavailable) return no_space(options.path);
+  if (!copied && copied.error().code == core::Errc::no_space) return no_space(options.path);
   return copied;
 }
 

@@ -220,7 +220,7 @@ core::Result<void> write_private(const fs::path& path, core::BytesView bytes) {
     failure = write_by_draft(path, bytes);
   }
   if (failure == 0) return store::make_durable(path.parent_path());
-  return core::fail(core::Errc::io, path.string() + ": " + std::strerror(failure));
+  return store::file_error(path, {failure, std::generic_category()});
 }
 
 core::Result<void> set_restored_from(const std::string& data_dir,

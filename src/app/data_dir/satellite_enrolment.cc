@@ -213,7 +213,7 @@ core::Result<void> convert_store(std::unique_ptr<store::RocksStore>& store,
   STARLING_TRY(discard_credentials(data_dir));
   auto kept = keep(scope.ranges());
   // Without space for a copy, the host downloads its scope again. Otherwise it could never start.
-  if (!kept && kept.error().code == core::Errc::unavailable && store) kept = keep({});
+  if (!kept && kept.error().code == core::Errc::no_space && store) kept = keep({});
   STARLING_TRY(kept);
   enrolment.is_new = false;
   return write_enrolment(data_dir, enrolment);

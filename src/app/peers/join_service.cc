@@ -109,7 +109,9 @@ void JoinService::join_configured(const ConfiguredInvitation& configured,
     }
     move_to(State::idle);
     request_ = {};
-    if (joined.error().code == core::Errc::unavailable) return on_failed(joined.error());
+    const auto code = joined.error().code;
+    if (code == core::Errc::unavailable || code == core::Errc::no_space)
+      return on_failed(joined.error());
     on_failed({core::Errc::bad_setting, "[peers] join: " + joined.error().detail});
   };
   parts_.peers.join(request_.invitation, parts_.hello(), prng_, inviter_wait_at_start, on_outcome);

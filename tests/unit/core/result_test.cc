@@ -24,10 +24,10 @@ TEST_CASE("a result is a value or an error with its detail") {
 
 TEST_CASE("every error code has its own name") {
   std::set<std::string> names;
-  for (int code = 0; code <= static_cast<int>(Errc::bad_setting); ++code) {
+  for (int code = 0; code <= static_cast<int>(Errc::no_space); ++code) {
     names.insert(name_of(static_cast<Errc>(code)));
   }
-  CHECK(names.size() == static_cast<std::size_t>(Errc::bad_setting) + 1);
+  CHECK(names.size() == static_cast<std::size_t>(Errc::no_space) + 1);
   CHECK_FALSE(names.contains("unknown"));
 }
 

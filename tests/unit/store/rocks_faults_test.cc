@@ -393,7 +393,7 @@ TEST_CASE("a write that waits for disk space does not keep the process from endi
   faulty.fill();
   CHECK(*faulty.store->write(Faulty::batch(1)) == ports::WriteOutcome::refused);
   std::jthread patient{[&] {
-    CHECK(faulty.store->write_blocking(Faulty::batch(1)).error().code == core::Errc::unavailable);
+    CHECK(faulty.store->write_blocking(Faulty::batch(1)).error().code == core::Errc::no_space);
   }};
   faulty.store->stop_waiting();
   patient.join();

@@ -160,7 +160,7 @@ TEST_CASE("a repair without enough space names the disk, and succeeds later") {
   const auto opened = damaged.try_open();
   REQUIRE_FALSE(opened.has_value());
   CHECK(opened.error().detail.contains("there is no space to repair it"));
-  CHECK(opened.error().code == core::Errc::unavailable);
+  CHECK(opened.error().code == core::Errc::no_space);
   files->orders.set({});
   CHECK(damaged.open().salvage->records == records);
 }

@@ -128,6 +128,11 @@ api::Finding data_directory(const std::string& folder) {
     return {"disk", Level::failure, "the disk that holds " + folder + " has less than 16 MiB free",
             "free up disk space: df -h " + shell_word(folder)};
   }
+  constexpr std::uint64_t free_inodes_least = 32;
+  if (disk.f_files > 0 && disk.f_favail < free_inodes_least) {
+    return {"disk", Level::failure, "the disk that holds " + folder + " has no free inodes",
+            "delete other files from it: df -i " + shell_word(folder)};
+  }
   return {"data", Level::ok, folder + " is usable"};
 }
 
