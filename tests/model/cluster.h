@@ -84,7 +84,7 @@ struct Host {
   bool is_cut_off = false;         // No message reaches it or leaves it.
   // While it rests: the last timestamp that it has saved, which may be its date after a power loss.
   std::optional<Timestamp> lease{};
-  std::uint8_t former = 0;  // Its previous id.
+  std::uint8_t former = 0;   // Its previous id.
   std::uint8_t removed = 0;  // Its last id that a member has refused as absent.
   stability::Stability stability{{}, {}, {}};
 

@@ -243,7 +243,7 @@ constexpr const char* names[] = {
     "repair",        "write_ahead",   "set_right",       "ahead_together",
     "listen",        "clone",         "come_back",       "find_copy",
     "clone_checked", "split",         "inherit",         "remove",
-    "purge_early",   "rest",          "let_leave", "be_refused"};
+    "purge_early",   "rest",          "let_leave",       "be_refused"};
 
 }
 

@@ -226,11 +226,10 @@ TEST_CASE("a full host purges early when its member has been equal to the other 
 // Hosts 1 and 2 both have new ids when the value is written and deleted. No `newest` refuses it.
 TEST_CASE("an early purge waits for a returning host's writes from before its admission") {
   using enum Action::Kind;
-  std::vector<Action> way{{tick_all},         {talk},          {talk},
-                          {remove, 0, 2},     {remove, 0, 3},  {keep_standing, 0},
-                          {deliver, 0, 1},    {deliver, 0, 2}, {meet, 1, 2},
-                          {write, 1},         {repair, 1, 2},  {erase, 2},
-                          {tick_all},         {tick_all},      {move_horizon, 0}};
+  std::vector<Action> way{
+      {tick_all},         {talk},          {talk},          {remove, 0, 2}, {remove, 0, 3},
+      {keep_standing, 0}, {deliver, 0, 1}, {deliver, 0, 2}, {meet, 1, 2},   {write, 1},
+      {repair, 1, 2},     {erase, 2},      {tick_all},      {tick_all},     {move_horizon, 0}};
   for (int round = 0; round < 3; ++round)
     way.insert(way.end(), {{meet, 0, 2}, {meet, 0, 1}, {purge_early, 2, 0}});
   CHECK_FALSE(holds_in_the_end({4, 3}, way, 0));
@@ -249,11 +248,10 @@ TEST_CASE("a value comes back if only removed hosts have stored it, and its succ
 // Host 3 deletes its own value, which host 2 keeps. The members only see that delete lose.
 TEST_CASE("a value stays deleted although its delete has lost to a write that was purged") {
   using enum Action::Kind;
-  const std::vector<Action> way{{tick_all},     {write, 3},     {repair, 2, 3}, {erase, 3},
-                                {tick, 0},      {write, 0},     {rumour, 0, 1}, {give, 0, 3},
-                                {erase, 0},     {remove, 0, 3}, {remove, 0, 4}, {repair, 0, 1},
-                                {tick_all},     {talk},         {talk},         {purge, 0},
-                                {purge, 1}};
+  const std::vector<Action> way{
+      {tick_all},     {write, 3},   {repair, 2, 3}, {erase, 3},     {tick, 0},      {write, 0},
+      {rumour, 0, 1}, {give, 0, 3}, {erase, 0},     {remove, 0, 3}, {remove, 0, 4}, {repair, 0, 1},
+      {tick_all},     {talk},       {talk},         {purge, 0},     {purge, 1}};
   CHECK_FALSE(holds_in_the_end({4, 4}, way, 0));
 }
 

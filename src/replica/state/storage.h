@@ -163,7 +163,7 @@ class Storage {
   // Of the records that were merged. After a crash they count as stored (stored_writes.h), so a
   // refused record must not be among them: its writer would later set it aside.
   OriginsSeen origins;
-  OriginsSeen refused_origins;  // These only help to detect an old copy of a store.
+  OriginsSeen refused_origins;     // These only help to detect an old copy of a store.
   stability::Stability stability;  // The committed membership history, and the horizon.
   MaxTtl max_ttl;
   DiskWatch disk;

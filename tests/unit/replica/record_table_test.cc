@@ -84,7 +84,8 @@ TEST_CASE_FIXTURE(Fixture, "a delete counts as a stored write before it is purge
 }
 
 // The winner does not name the deleted value, and may be deleted and purged itself.
-TEST_CASE_FIXTURE(Fixture, "a delete that loses counts as stored, with the writes that it replaced") {
+TEST_CASE_FIXTURE(Fixture,
+                  "a delete that loses counts as stored, with the writes that it replaced") {
   merge_in(stamped(30, "winner", 9));
   core::Record tombstone;
   tombstone.head.stamp = {core::Hlc::from_ms(20), {8}};
