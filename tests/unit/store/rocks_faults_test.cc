@@ -233,7 +233,7 @@ TEST_CASE("a sync that has begun when an append finds the disk full waits for sp
   std::jthread second{[&] { CHECK(faulty.store->sync().has_value()); }};
   // Nothing outside RocksDB can see that the second sync waits for the first.
   std::this_thread::sleep_for(std::chrono::milliseconds{200});
-  CHECK(faulty.store->write(Faulty::batch(2)) == ports::WriteOutcome::refused);
+  CHECK(*faulty.store->write(Faulty::batch(2)) == ports::WriteOutcome::refused);
   may_finish.count_down();
   first.join();
   faulty.heal();
