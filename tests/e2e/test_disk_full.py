@@ -33,7 +33,7 @@ checks = Checks()
 class Disk:
     def __init__(self, folder):
         self.folder = folder
-        self.filler = folder / "filler"
+        self.filler = folder / ".filler"  # An unprivileged daemon refuses other files of root.
 
     def mount(self):
         self.folder.mkdir(parents=True, exist_ok=True)
