@@ -8,6 +8,8 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdarg>
+#include <cstddef>
 #include <filesystem>
 #include <limits>
 #include <mutex>
@@ -77,6 +79,18 @@ class BorrowingFile final : public rocksdb::FSWritableFileOwnerWrapper {
   std::uint64_t allocated_ = 0;
 };
 
+// Stands in for a text log that cannot be created. It grows, so that RocksDB tries again later.
+class DiscardingLogger final : public rocksdb::Logger {
+ public:
+  using Logger::Logv;
+  void Logv(const char*, va_list) override { bytes_ += line_bytes; }
+  std::size_t GetLogFileSize() const override { return bytes_; }
+
+ private:
+  static constexpr std::size_t line_bytes = 100;
+  std::atomic<std::size_t> bytes_ = 0;
+};
+
 class BorrowingFileSystem final : public rocksdb::FileSystemWrapper {
  public:
   BorrowingFileSystem(const std::shared_ptr<rocksdb::FileSystem>& base, const Ballast& ballast)
@@ -95,6 +109,15 @@ class BorrowingFileSystem final : public rocksdb::FileSystemWrapper {
     const auto step = name.ends_with(".log") ? log_allocation_bytes : disk_block_bytes;
     *result = std::make_unique<BorrowingFile>(std::move(*result), ballast_, step);
     return status;
+  }
+  // RocksDB 9.10 crashes if this fails while it rotates its text log: it goes on with the old one,
+  // which it has closed.
+  rocksdb::IOStatus NewLogger(const std::string& name, const rocksdb::IOOptions& options,
+                              std::shared_ptr<rocksdb::Logger>* result,
+                              rocksdb::IODebugContext* context) override {
+    if (!target()->NewLogger(name, options, result, context).ok())
+      *result = std::make_shared<DiscardingLogger>();
+    return rocksdb::IOStatus::OK();
   }
   rocksdb::IOStatus DeleteFile(const std::string& name, const rocksdb::IOOptions& options,
                                rocksdb::IODebugContext* context) override {
