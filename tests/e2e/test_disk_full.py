@@ -69,14 +69,17 @@ class Ext4Disk(Disk):
 
 class DiskWithoutInodes(Disk):
     def fill(self):
-        usage = os.statvfs(self.folder)
-        self.limit_inodes(usage.f_files - usage.f_ffree)
+        def is_limited():
+            """Fails if the daemon creates a file meanwhile."""
+            usage = os.statvfs(self.folder)
+            return self.limit_inodes(usage.f_files - usage.f_ffree)
+        wait_until(is_limited, 10, "a disk without free inodes")
 
     def free(self):
         self.limit_inodes(10_000)
 
     def limit_inodes(self, count):
-        subprocess.run(["mount", "-o", f"remount,nr_inodes={count}", self.folder], check=True)
+        return subprocess.run(["mount", "-o", f"remount,nr_inodes={count}", self.folder], capture_output=True).returncode == 0
 
 
 class Writer:
