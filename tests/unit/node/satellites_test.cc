@@ -352,12 +352,15 @@ TEST_CASE_FIXTURE(Fleet, "a satellite saves a join before it stores any later ch
     return satellite::SavedState::decode(shop.store.meta.at(ports::Meta::satellite)).latest_join;
   };
   a.set("p:1", "v");
+  a.del("p:1");  // A join begins no earlier than the horizon.
   wait(until_purged, 1s);
   catch_up_with(a);
   const auto before = saved_join();
   partition();
   testing::hear(a, testing::introduction(3, {{testing::entry(3)}}));
   wait(3s);
+  REQUIRE(a.node.roster().size() == 3);
+  REQUIRE(a.node.roster().membership_history().find({3})->since > before);
   a.set("p:2", "v");
   wait(3s);
   REQUIRE(answer(shop.get("p:2")) == "v");
