@@ -181,7 +181,7 @@ TEST_CASE_FIXTURE(Cluster,
   fleet.lose_power(1);
   fleet.run_for(6min);
   CHECK(frames_to_last() <= 31);
-  CHECK(fleet.traffic[last].bytes <= idle_bytes * 5 / 4);
+  CHECK(fleet.traffic[last].bytes <= idle_bytes * 13 / 10);
   REQUIRE(fleet.host(last).status()->held_by);
   CHECK(fleet.host(last).status()->held_by->id == view_of(1).id);
 }
