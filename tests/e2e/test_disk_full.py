@@ -294,8 +294,13 @@ def run_without_new_files(cluster, disk, cause):
     b.redis("MSET", *(word for number in range(100) for word in (f"old:{number}", 1)))
     equal(writers[1].write(), None)
     cluster.wait_linked().wait_equal()
+    # A node that sees its disk filling begins a flush. If the last block goes before that ends, listings wait (KI-557).
+    b.set_paused(True)
     disk.fill()
-    contains(wait_until(writers[1].write, 30, "a refusal"), cause)
+    b.set_paused(False)
+    writers[1].write()  # The node may not have noticed yet. Many such writes would use up its log.
+    wait_until(lambda: b.metrics()["starling_disk_full"], 30, "a full disk")
+    contains(writers[1].write() or "no refusal", cause)
     old_keys = (f"old:{number}" for number in itertools.count())
 
     def is_delete_refused():
