@@ -242,7 +242,7 @@ with Cluster(count=2) as cluster:
         wait_until(lambda: "[peers] join changes neither" in shop.log(), 60, "the enrolment")
 
     with checks.case("doctor reports such a satellite until it is moved"):
-        advice = f"starling satellites move {shop.name} tills"
+        advice = f" satellites move {shop.name} tills"  # Doctor puts --addr before it.
         wait_until(lambda: advice in " ".join(office.cli("doctor").stdout.split()), 30, "the finding")
         office.cli("satellites", "move", shop.name, "tills", "--yes", check=True)
         wait_until(lambda: "for another name or scope" not in " ".join(office.cli("doctor").stdout.split()), 30, "its end")
