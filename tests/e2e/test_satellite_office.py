@@ -121,6 +121,7 @@ def diskless():
         till.start().wait_running()
         wait_until(lambda: "has forgotten this satellite" in till.cli("doctor").stdout, 30, "the advice")
         wait_until(lambda: "may have been forgotten" in finding(office)["text"], 30, "the member's warning")
+        contains(str(finding(office)), "--keep-data")
         contains(says(till, f"join {shared}"), "kiosk is now a satellite")
         wait_until(lambda: "may have been forgotten" not in finding(office)["text"], 30, "the end of the warning")
         equal(till.redis("GET", "kiosk:kiosk:note"), b"new")
