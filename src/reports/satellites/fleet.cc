@@ -76,7 +76,8 @@ SatelliteMetrics count_satellites(const SatelliteView& view, const core::BySpace
                        fmt::format("satellites that may have been forgotten have called in the "
                                    "last two hours, and get no updates: {}",
                                    callers),
-                       "run starling join on each of them; starling doctor fails there"};
+                       "run starling join on each of them, with --keep-data if it uploads; "
+                       "starling doctor fails there"};
   }
   for (const auto& [name, scope] : view.directory.scopes()) {
     if (max_ttl_seconds[scope.database] == 0) continue;
