@@ -161,6 +161,7 @@ TEST_CASE("a repair without enough space names the disk, and succeeds later") {
   REQUIRE_FALSE(opened.has_value());
   CHECK(opened.error().detail.contains("there is no space to repair it"));
   CHECK(opened.error().code == core::Errc::no_space);
+  CHECK_FALSE(fs::exists(mended_directory(damaged.path())));
   files->orders.set({});
   CHECK(damaged.open().salvage->records == records);
 }
@@ -189,6 +190,25 @@ TEST_CASE("keeping a part of a store changes nothing on a full disk, and succeed
   CHECK(count_right(*store) == 1000);
   CHECK(store->count_rescued().value().total() == 0);
   CHECK_FALSE(store->read_meta(ports::Meta::identity).value().has_value());
+}
+
+TEST_CASE("a part that was copied but cannot be declared whole is not mixed with the next one") {
+  Damaged whole;
+  auto store = whole.open().store;
+  const auto fill_disk = [&](std::uint64_t) {
+    std::error_code exists_already;
+    fs::create_symlink("/dev/full", mended_directory(whole.path()) + "/WHOLE.tmp", exists_already);
+  };
+  const StorePart part{.keys = {core::range_of_prefix("key 001")}};
+  const auto refused = keep_only(store, whole.options(), part, fill_disk);
+  REQUIRE_FALSE(refused.has_value());
+  CHECK(refused.error().code == core::Errc::no_space);
+  REQUIRE(store == nullptr);  // Otherwise the caller tries again with a smaller part.
+
+  store = whole.open().store;
+  CHECK(count_right(*store) == records);
+  REQUIRE(keep_only(store, whole.options(), {}, [](std::uint64_t) {}).has_value());
+  CHECK(count_right(*store) == 0);
 }
 
 TEST_CASE("a flipped bit in a table loses only the records around it") {
