@@ -73,8 +73,10 @@ core::Result<void> keep_only(std::unique_ptr<RocksStore>& store, const RocksOpti
                           ". Free up disk space");
   }
   STARLING_TRY(copied);
-  STARLING_TRY(declare_whole(options.path, {}));
+  const auto declared = declare_whole(options.path, {});
+  // Also after an error: another call would add to this copy. The next start removes or uses it.
   store.reset();
+  STARLING_TRY(declared);
   store = STARLING_TRY(open_or_salvage(options, progress)).store;
   return {};
 }

@@ -20,7 +20,8 @@ struct StorePart {
 
 // Blocks. Closes `store`, which was opened with `options`, and opens the fresh one in its place.
 // After a crash or an error, open_or_salvage() finds either the old store or the whole fresh one.
-// If the copy does not fit on the disk, the error is `no_space`, and `store` stays open.
+// If the copy does not fit on the disk, the error is `no_space`, and `store` stays open for
+// another call. An error after the copy closes it.
 core::Result<void> keep_only(std::unique_ptr<RocksStore>& store, const RocksOptions& options,
                              StorePart part, const Progress& progress);
 
