@@ -432,8 +432,11 @@ core::Result<Salvage> salvage(const RocksOptions& options, const Progress& progr
     return Copy{*damaged_store, *fresh, progress}.run();
   };
   auto copied = copy();
-  if (!copied && copied.error().code == core::Errc::no_space) return no_space(options.path);
-  return copied;
+  if (copied || copied.error().code != core::Errc::no_space) return copied;
+  // The partial copy would keep the disk full while the daemon waits for space.
+  std::error_code ignored;  // The next start removes it, too.
+  fs::remove_all(beside.path, ignored);
+  return no_space(options.path);
 }
 
 }
