@@ -27,6 +27,7 @@ constexpr std::uint64_t free_space_factor = 4;  // Multiple of its size that mus
 std::mutex ballast_resizing;  // Several objects may stand for one file.
 
 fs::path file_in(const std::string& directory) { return fs::path{directory} / "ballast"; }
+fs::path trial_in(const std::string& directory) { return fs::path{directory} / "ballast.trial"; }
 
 constexpr std::uint64_t disk_block_bytes = 4 * 1024;
 // A log has many small appends, and each allocation is a system call.
@@ -36,11 +37,23 @@ std::uint64_t rounded_up_to(std::uint64_t bytes, std::uint64_t step) {
   return (bytes + step - 1) / step * step;
 }
 
+// Returns the descriptor of a new file that is gone once it is closed, or -1 with errno set.
+int create_unlinked(const fs::path& path) {
+  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+  if (file >= 0) ::unlink(path.c_str());
+  return file;
+}
+
+bool try_create(const fs::path& path) {
+  const int file = create_unlinked(path);
+  if (file >= 0) ::close(file);
+  return file >= 0;
+}
+
 // Allocates the bytes in a file that is gone afterwards. Any other error counts as success.
 bool try_allocate(const fs::path& path, std::uint64_t bytes) {
-  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+  const int file = create_unlinked(path);
   if (file < 0) return errno != ENOSPC;
-  ::unlink(path.c_str());
   const int failure = ::posix_fallocate(file, 0, static_cast<off_t>(bytes));
   ::close(file);
   return failure != ENOSPC;
@@ -142,18 +155,24 @@ DiskUse Ballast::measure() const {
 }
 
 bool Ballast::is_out_of_inodes() const {
+  struct statvfs disk{};
+  return ::statvfs(directory_.c_str(), &disk) == 0 && is_out_of_inodes(disk);
+}
+
+bool Ballast::is_out_of_inodes(const struct statvfs& disk) const {
   // A table for each family, blob files, a log, and RocksDB's own files, with some to spare.
   constexpr std::uint64_t inodes_min = 32;
   constexpr std::uint64_t blocks_min = 256;  // XFS has no inodes because it has no space.
-  struct statvfs disk{};
   // Some file systems have no fixed number of inodes.
-  if (::statvfs(directory_.c_str(), &disk) != 0 || disk.f_files == 0) return false;
-  return disk.f_favail < inodes_min && disk.f_bavail >= blocks_min;
+  if (disk.f_files == 0) return false;
+  if (disk.f_favail >= inodes_min || disk.f_bavail < blocks_min) return false;
+  // Others, such as some releases of CephFS, count the files that exist, and report none as free.
+  return disk.f_favail > 0 || !try_create(trial_in(directory_));
 }
 
 bool Ballast::has_space_for(std::uint64_t wanted) const {
   if (is_out_of_inodes()) return false;
-  const auto trial = fs::path{directory_} / "ballast.trial";
+  const auto trial = trial_in(directory_);
   bool fits = try_allocate(trial, wanted);
   while (!fits && lend(std::max(wanted, log_allocation_bytes))) fits = try_allocate(trial, wanted);
   regrow();

@@ -10,6 +10,8 @@
 
 #include "ports/history.h"
 
+struct statvfs;
+
 namespace rocksdb {
 class Env;
 }
@@ -41,8 +43,10 @@ class Ballast {
 
   // Sets only `free_bytes` and `total_bytes`.
   DiskUse measure() const;
-  // Whether the disk has free space, but too few inodes for the files of a flush or a start.
+  // Blocks. Whether the disk has free space, but too few inodes for the files of a flush or a
+  // start. `disk` is what its file system reports.
   bool is_out_of_inodes() const;
+  bool is_out_of_inodes(const struct statvfs& disk) const;
   // Blocks. Whether the disk would take new files of this total size, with the ballast's help. Only
   // an attempt tells: on an ext4 disk that root has filled, lent space goes to root's reserve.
   bool has_space_for(std::uint64_t bytes) const;

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
+#include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -275,6 +276,21 @@ TEST_CASE("a ballast that was used up takes back the space that becomes free") {
   CHECK(ballast.drop());
   ballast.regrow();
   CHECK(ballast.bytes() == full);
+}
+
+TEST_CASE("a disk that reports no free inodes but creates files is not out of inodes") {
+  const testing::TemporaryDirectory directory;
+  const Ballast ballast{directory.file("store")};
+  struct statvfs disk{};
+  disk.f_files = 1000;
+  disk.f_bavail = 1000;
+  CHECK(ballast.is_out_of_inodes(disk));  // No file can be created in a missing directory.
+
+  REQUIRE(fs::create_directory(directory.file("store")));
+  CHECK_FALSE(ballast.is_out_of_inodes(disk));
+  CHECK(fs::is_empty(directory.file("store")));
+  disk.f_favail = 31;
+  CHECK(ballast.is_out_of_inodes(disk));
 }
 
 TEST_CASE("only the table and blob files that the store does not use count as transient") {
