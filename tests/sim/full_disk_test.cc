@@ -775,6 +775,32 @@ TEST_CASE("a full till keeps its delete until the hub has what another till has 
   for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
 }
 
+TEST_CASE("KI-564: a full shop waits for one that is off, and then recovers under the same id") {
+  constexpr std::size_t hub = 0, closed = 2, gone = 3, full = 4;
+  SmallDisks disks{{.hosts = 5, .hubs = 1, .forget_after = 30min}, {full}};
+  auto& fleet = disks.fleet;
+  fleet.kill(gone);
+  fleet.split(full);
+  disks.fill(full, full, Garbage::tombstones);
+  fleet.kill(full);
+  fleet.split(0);
+
+  const auto left_at = fleet.host(hub).node_time().ms();
+  disks.write_live(hub, 200);
+  REQUIRE(fleet.run_until([&] { return disks.status(hub).roster_members == 3; }, 40min));
+  fleet.erase(hub, 0);
+  REQUIRE(fleet.run_until([&] { return disks.status(closed).horizon.ms() > left_at; }, 10min));
+
+  fleet.kill(closed);
+  fleet.start(full);
+  fleet.run_for(15min);  // It now reports that it is stuck.
+  CHECK(disks.status(full).tombstones > 0);
+  const auto id = fleet.host(full).id();
+  fleet.start(closed);
+  disks.wait_for_recovery(30min);
+  CHECK(fleet.host(full).id() == id);
+}
+
 TEST_CASE("a full shop recovers after repeated power cuts") {
   SmallDisks disks{{.hosts = 3, .offices = 1, .keep_deletes = 24h}, {1}};
   disks.fleet.kill(2);
