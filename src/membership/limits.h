@@ -36,6 +36,7 @@ inline constexpr std::chrono::minutes clone_overlap_min{3};
 // Purging less than this fraction of the budget (1 MiB by default) is not worth a removal.
 inline constexpr std::uint64_t budget_per_useful_purge = 16;
 // A full host that has rejoined needs a few comparisons, 30 s apart, before it can purge early.
+// It gets this long again after a wait for other members.
 inline constexpr std::chrono::minutes catch_up_grace{3};
 // By then compaction and ordinary purges have freed what they can.
 inline constexpr std::chrono::minutes stuck_timeout_min{10};

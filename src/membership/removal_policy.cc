@@ -79,6 +79,8 @@ bool blocks_purge(const RemovalFacts& facts, const CallerAndMember& pair) {
   if (!facts.is_automatic) return false;
   // It returns by connecting to a member.
   if (!pair.can_member_dial_caller) return false;
+  // A purge without it would wait for the same members, and it would start over when it returns.
+  if (pair.is_early_purge_waiting && has_flags(pair.member, condition::behind)) return false;
   // It is cut off until the purge, which would wait for the absent member. A large cluster is
   // never complete, so there it goes as soon as the others suffer.
   const bool do_others_suffer = facts.heads / 2 > facts.budget;

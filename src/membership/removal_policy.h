@@ -72,6 +72,9 @@ struct CallerAndMember {
   bool is_member_too_far_ahead = false;  // The caller has no space for what the member has.
   bool would_purge_free_caller = false;  // Without its heads, the caller would have space again.
   bool has_member_just_arrived = false;  // Within limits::catch_up_grace.
+  // The member has announced an early purge. The caller has yet to cover the members that this
+  // purge waits for, or has done so within limits::catch_up_grace.
+  bool is_early_purge_waiting = false;
 };
 
 // Whether the caller, which is current, should remove the member until the others have purged.

@@ -45,7 +45,7 @@ constexpr MembershipInterval with_purge_announced(MembershipInterval own, core::
 }
 
 constexpr bool has_announced_purge(const MembershipInterval& member, core::Hlc horizon) {
-  return member.lost >= horizon;
+  return member.lost != core::Hlc{} && member.lost >= horizon;
 }
 
 // Whether an early purge must wait even for this member that is behind. What it wrote before its

@@ -11,6 +11,7 @@
 #include "membership/images.h"
 #include "membership/limits.h"
 #include "node/roster/removal_texts.h"
+#include "stability/returns.h"
 
 namespace starling::node {
 namespace {
@@ -85,6 +86,7 @@ void RollCalls::poll(Readiness readiness, membership::Effects& effects) {
   ticked_at_ = instant();
   watch_roster();
   measure_absences(std::min(elapsed, tick() + roll_tick_delay_max));
+  if (is_any_uncovered()) uncovered_at_ = instant();
   if (readiness != Readiness::ready || is_calling_) return;
   remove_superseded();
   if (!is_call_due()) return;
@@ -173,6 +175,23 @@ bool RollCalls::depends_on_stuck() const {
   if (!path || (condition_of(path) & full) != full) return false;
   // The hosts that it has already removed can return only through it.
   return may_be_only_path(path) || joining_.roster().awaits_return_after_purge();
+}
+
+bool RollCalls::is_any_uncovered() const {
+  return std::ranges::any_of(std::views::keys(joining_.roster().contacts()), [this](auto id) {
+    // Nobody can cover such members, so they would keep each other from being removed.
+    constexpr auto stuck = membership::condition::behind | membership::condition::disk_low;
+    if (id == self_ || (condition_of(id) & stuck) == stuck) return false;
+    return shared_.replica.storage.stability.frontier_of(id) == core::Cut{};
+  });
+}
+
+bool RollCalls::is_early_purge_waiting(core::NodeId id) const {
+  if (instant() >= uncovered_at_ + membership::limits::catch_up_grace) return false;
+  // Otherwise it would count as uncovered itself, and would never be removed.
+  if ((condition_of(id) & membership::condition::disk_low) == 0) return false;
+  return stability::has_announced_purge(*joining_.roster().membership_history().find(id),
+                                        shared_.replica.storage.stability.horizon());
 }
 
 // A member may come and go between two ticks.
@@ -272,7 +291,8 @@ std::vector<membership::RollEntry> RollCalls::expected_roll() const {
                                      .can_caller_dial_anyone = can_dial_anyone,
                                      .is_member_too_far_ahead = stuck_.has_no_space_for(id),
                                      .would_purge_free_caller = stuck_.would_purge_make_space(),
-                                     .has_member_just_arrived = has_just_arrived});
+                                     .has_member_just_arrived = has_just_arrived,
+                                     .is_early_purge_waiting = is_early_purge_waiting(id)});
   };
   std::vector<membership::RollEntry> roll;
   roll.reserve(contacts.size());

@@ -88,6 +88,9 @@ class RollCalls {
   bool could_be_dialled(core::NodeId id) const;
   // Whether this node might lose contact with a third member if it removed this one.
   bool may_be_only_path(core::NodeId id) const;
+  // Whether some member holds up early purges, because this node has no frontier for it.
+  bool is_any_uncovered() const;
+  bool is_early_purge_waiting(core::NodeId id) const;
   // The result that the failure detector predicts.
   std::vector<membership::RollEntry> expected_roll() const;
   membership::RosterChanges changes_after(membership::Roll roll) const;
@@ -120,6 +123,7 @@ class RollCalls {
   membership::Absences absences_;
   std::optional<core::Instant> ticked_at_;
   core::Instant saved_at_{};
+  core::Instant uncovered_at_{};  // The last tick at which is_any_uncovered() was true.
   std::uint64_t roster_version_ = 0;
   core::Instant roster_changed_at_{};
   core::Instant called_at_{};  // By any member.

@@ -125,6 +125,16 @@ TEST_CASE("removal policy: which present member makes way for a purge") {
     pair.has_member_just_arrived = true;
     CHECK_FALSE(blocks_purge(facts, pair));
   }
+  SUBCASE("none whose early purge waits for other members, even if a large cluster suffers") {
+    pair.member = full | stuck | behind | needs_purge;
+    facts = facts_with(pair.member, 33 * mib);
+    facts.is_any_away = facts.is_large = true;
+    REQUIRE(blocks_purge(facts, pair));
+    pair.is_early_purge_waiting = true;
+    CHECK_FALSE(blocks_purge(facts, pair));
+    pair.member = full | stuck | needs_purge;  // It has caught up, and has filled again.
+    CHECK(blocks_purge(facts, pair));
+  }
   SUBCASE("none while the purge would wait for an absent member, unless a large cluster suffers") {
     facts.is_any_away = facts.is_large = true;
     CHECK_FALSE(blocks_purge(facts, pair));
