@@ -433,6 +433,37 @@ TEST_CASE_FIXTURE(Owner, "a satellite does not take over a prefix with a value t
   CHECK_FALSE(uploads().is_blocked());
 }
 
+TEST_CASE_FIXTURE(Owner, "the upstream warns once of keys that a download cannot hand over") {
+  const auto warnings = [this](const std::string& text) {
+    return std::ranges::count_if(a.notices, [&](auto& one) { return one.text.contains(text); });
+  };
+  const auto download = [this] {
+    replace_disk();
+    settle_with(a);
+  };
+  set_fields(a, "s:plain", 1, 2);
+  expire(a, "s:plain", in(a, 1h));
+  download();
+  CHECK(warnings("satellite s17 is taking over") == 0);
+
+  SUBCASE("a stream") {
+    change(a, "s:odd", [](Collection& key) {
+      const core::Bytes fields[] = {"item", "1"};
+      replica::Stream{key}.add(fields);
+    });
+  }
+  SUBCASE("a long key") { a.set("s:odd" + std::string(1000, 'k'), "v"); }
+  SUBCASE("a field with a TTL") {
+    set_fields(a, "s:odd", 1, 2);
+    change(a, "s:odd", [&](Collection& hash) { hash.amend_field("1", in(a, 1h)); });
+  }
+  download();
+  download();
+  CHECK(warnings("satellite s17 is taking over") == 1);
+  CHECK(warnings("s:odd") == 1);
+  CHECK(warnings(std::string(300, 'k')) == 0);
+}
+
 TEST_CASE_FIXTURE(Owner, "a new disk downloads its prefix before clients may use it") {
   for (int key = 0; key < 2500; ++key) shop.set("s:" + std::to_string(key), "v");
   set_fields(shop, "s:h", 1, 2500);
