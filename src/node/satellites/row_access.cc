@@ -138,6 +138,7 @@ class RowListing : public std::enable_shared_from_this<RowListing> {
       if (refusal == Refusal::too_large && satellite::is_uploadable(key)) part_.oversized = key;
       page_.is_damaged |= refusal == Refusal::corrupt;
       if (page_.oversized.empty()) page_.oversized = part_.oversized;
+      if (page_.unfit.empty()) page_.unfit = part_.unfit;
       page_.rows = part_.rows;
       page_.bytes = part_.bytes;
       std::ranges::move(part_.hashes, std::back_inserter(page_.hashes));
@@ -147,9 +148,13 @@ class RowListing : public std::enable_shared_from_this<RowListing> {
   }
 
   void list_key(RecordAccess& records, const core::Bytes& key) {
-    if (!satellite::is_uploadable(key)) return;
+    if (!satellite::is_uploadable(key)) {
+      part_.unfit = key;
+      return;
+    }
     auto rows = read_key_row(records, key);
     part_.bytes += satellite::bytes_of(rows);
+    if (rows.type > Type::zset) part_.unfit = key;
     if (rows.type == Type::none || rows.type > Type::zset) return;
     if (crdt::is_over(rows.expiry_ms, query_.expired_by_ms)) return;
     if (rows.value.size() > replica::OwnKeys::row_bytes_max) {
@@ -179,6 +184,7 @@ class RowListing : public std::enable_shared_from_this<RowListing> {
         return false;
       }
       auto row = row_of(rows.type, element);
+      if (element.expiry_ms != 0) part_.unfit = rows.key;
       ++part_.rows;
       part_.bytes += name.size() + row.name.size() + row.value.size();
       if (!satellite::is_uploadable(row)) {

@@ -39,6 +39,7 @@ struct RowPage {
   std::size_t bytes = 0;
   bool is_damaged = false;  // It also leaves out a corrupt key.
   core::Bytes oversized{};  // A key with a value that was left out for its size; empty: none.
+  core::Bytes unfit{};  // The first list, stream, long key or hash with a field TTL; empty: none.
 };
 // Takes several turns, which `calls` must outlive. `done` gets nothing if the node is too busy.
 void list_rows(OwnCalls& calls, RowQuery query, std::function<void(std::optional<RowPage>)> done);
