@@ -1,6 +1,6 @@
 #include "node/satellites/row_checker.h"
 
-#include <fmt/format.h>
+#include <fmt/core.h>
 
 #include <algorithm>
 #include <utility>
