@@ -164,6 +164,11 @@ class Nodes(Case):
         for rule, at in ((None, 8 * DAY), ("false alarm", DAY)):
             self.finds(rule, Condition(0, "shop1", "away"), Notice(at, "office", "log", "roster", "shop1 was removed automatically"))
 
+    def test_only_a_returning_host_may_report_expired_writes(self):
+        returning, text = Condition(0, "shop1", "returning", until=100), "2 writes expired while this host was removed"
+        for rule, at, host in ((None, 50, "shop1"), ("false alarm", 50, "shop2"), ("false alarm", 200, "shop1")):
+            self.finds(rule, returning, Notice(at, host, "log", "expiry", text))
+
     def test_a_night_without_power_is_no_cause_for_a_purge_warning(self):
         night = [Condition(0, host, "away", until=DAY) for host in HOSTS]
         self.finds("false alarm", *night, Notice(DAY + 5, "office", "log", "horizon", "held back by shop1"))

@@ -210,6 +210,8 @@ def cause_of(notice, conditions):
         # A member knows the removed host only by its address.
         case "log", "link" if "removed automatically" in notice.text and any(one.kind == "returning" for one in conditions):
             return "a removed host returns"
+        case "log", "expiry" if "expired while this host was removed" in notice.text and holds("returning", {notice.host}):
+            return "the unsent sessions of a removed host have expired"
         case "log", "roster" if "removed automatically" in notice.text and holds("away", named, REMOVED_AFTER):
             return "an absent member is removed"
         case _, "disk" if holds("filling", {notice.host}):
