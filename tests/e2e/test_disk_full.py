@@ -22,6 +22,7 @@ from cluster import Cluster, wait_until  # noqa: E402
 from loop_disk import LoopDisk  # noqa: E402
 from resp import ReplyError  # noqa: E402
 from side_by_side import side_by_side  # noqa: E402
+from timing import stretched  # noqa: E402
 
 DISK_MIB = 64
 NOBODY = 65534
@@ -90,13 +91,13 @@ class Writer:
         self.count = 0
         self.acknowledged = {}
 
-    def write(self):
+    def write(self, timeout=2):
         """None if the write was acknowledged, the error text if it was refused, "" if there was no reply."""
         self.count += 1
         key, value = f"{self.node.name}:{self.count}", f"{self.count} " + "x" * 2000
         try:
             with self.node.connect() as connection:
-                connection.socket.settimeout(2)
+                connection.socket.settimeout(timeout)
                 connection.command("STARLING", "ACK", "durable")
                 connection.command("SET", key, value)
         except ReplyError as refusal:
@@ -105,6 +106,10 @@ class Writer:
             return ""
         self.acknowledged[key] = value.encode()
         return None
+
+    def write_expecting_reply(self):
+        """For a write that is not retried. A busy machine can take seconds for its sync."""
+        return self.write(stretched(2))
 
 
 def missing(node, values):
@@ -118,7 +123,7 @@ def play(cluster, disk):
     writers = Writer(a), Writer(b)
     for _ in range(200):
         for writer in writers:
-            equal(writer.write(), None, "a write on a roomy disk")
+            equal(writer.write_expecting_reply(), None, "a write on a roomy disk")
     a.redis("SET", "deleted", "on the full disk")
     cluster.wait_equal()
     wait_until(lambda: (disk.folder / "ballast").exists(), 10, "the ballast")
@@ -136,7 +141,7 @@ def play(cluster, disk):
     def has_refused_peers():
         """They are accepted a little longer than clients. The process may restart meanwhile: see src/store/README.md."""
         for _ in range(50):
-            equal(writers[0].write(), None, "a write elsewhere")
+            equal(writers[0].write_expecting_reply(), None, "a write elsewhere")
         with contextlib.suppress(ConnectionError):
             return b.metrics()['starling_rumours_total{result="refused"}'] > 0
     wait_until(has_refused_peers, 60, "rumours refused on edge-b", interval=0)
@@ -292,7 +297,7 @@ def run_without_new_files(cluster, disk, cause):
     writers = Writer(a), Writer(b)
     b.redis("HSET", "hash", "field", "value")
     b.redis("MSET", *(word for number in range(100) for word in (f"old:{number}", 1)))
-    equal(writers[1].write(), None)
+    equal(writers[1].write_expecting_reply(), None)
     cluster.wait_linked().wait_equal()
     # A node that sees its disk filling begins a flush. If the last block goes before that ends, listings wait (KI-557).
     b.set_paused(True)
@@ -300,7 +305,7 @@ def run_without_new_files(cluster, disk, cause):
     b.set_paused(False)
     writers[1].write()  # The node may not have noticed yet. Many such writes would use up its log.
     wait_until(lambda: b.metrics()["starling_disk_full"], 30, "a full disk")
-    contains(writers[1].write() or "no refusal", cause)
+    contains(writers[1].write_expecting_reply() or "no refusal", cause)
     old_keys = (f"old:{number}" for number in itertools.count())
 
     def is_delete_refused():
@@ -315,7 +320,7 @@ def run_without_new_files(cluster, disk, cause):
     # The node's own state still fits into the log, so no listing waits behind a batch.
     until = b.time_ms() + 3000
     while b.time_ms() < until:
-        equal(writers[0].write(), None, "a write elsewhere")
+        equal(writers[0].write_expecting_reply(), None, "a write elsewhere")
         equal(b.redis("KEYS", "hash*"), [b"hash"])
         equal(b.redis("HVALS", "hash"), [b"value"])
         equal(missing(b, writers[1].acknowledged), [])
@@ -337,7 +342,7 @@ def start_without_new_files(cluster, disk, cause):
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
         systemd.bind(str(b.folder / "notify"))
         (b.folder / "notify").chmod(0o666)
-        systemd.settimeout(30)
+        systemd.settimeout(stretched(30))
         b.wrapper = ["env", f"NOTIFY_SOCKET={b.folder / 'notify'}"]
         b.start()
         for _ in range(2):
