@@ -23,11 +23,11 @@ class LoopDisk:
 
     def make(self, *options):
         """Why the disk could not be made; nothing on success. `options` are for mkfs.ext4."""
-        with contextlib.suppress(OSError):  # A container starts without these devices.
-            for name, kind, device in [("loop-control", stat.S_IFCHR, os.makedev(10, 237)),
-                                       *((f"loop{i}", stat.S_IFBLK, os.makedev(7, i)) for i in range(LOOPS))]:
-                if not os.path.exists(f"/dev/{name}"):
-                    os.mknod(f"/dev/{name}", 0o600 | kind, device)
+        # A container starts without these devices. Other tests may be creating them, too.
+        for name, kind, device in [("loop-control", stat.S_IFCHR, os.makedev(10, 237)),
+                                   *((f"loop{i}", stat.S_IFBLK, os.makedev(7, i)) for i in range(LOOPS))]:
+            with contextlib.suppress(OSError):
+                os.mknod(f"/dev/{name}", 0o600 | kind, device)
         with open(self.image, "wb") as file:
             file.truncate(self.mib << 20)
         try:
