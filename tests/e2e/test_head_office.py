@@ -98,7 +98,9 @@ def run(site):
         moved.address = f"{NETWORK}.14"
         moved.set_address(moved.address, moved.gateway)
         other.redis("DEL", "moved")
-        contains(moved.start().wait_running().cli("doctor").stdout, "no other member is reachable", "starling cluster meet ADDRESS",
+        moved.start().wait_running()
+        wait_until(lambda: "no other member is reachable" in moved.cli("doctor").stdout, 60, lambda: moved.cli("doctor").stdout, 0.5)
+        contains(moved.cli("doctor").stdout, "starling cluster meet ADDRESS",
                  "on each of them instead, with this host's address, until it succeeds")
         for one in shops:
             wait_until(lambda: one.cli("cluster", "meet", moved.peer_address).returncode == 0, 30, f"a link of {one.name}", 0.2)
