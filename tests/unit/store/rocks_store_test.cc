@@ -376,6 +376,8 @@ TEST_CASE("a full store is rewritten only for deletes that add noticeably to its
     changes.push_back(make_change(std::to_string(i), make_value(i + 1, value)));
   }
   REQUIRE(store.write_blocking(batch_of(changes)).has_value());
+  // An automatic compaction may hold the new files, and free_space() would then try again later.
+  while (!store.compact_removed().value()) std::this_thread::yield();
   REQUIRE(store.free_space(true).has_value());
   const auto delete_key = [&](std::size_t i) {
     const auto& old = changes[i].after;

@@ -195,14 +195,15 @@ TEST_CASE("keeping a part of a store changes nothing on a full disk, and succeed
 TEST_CASE("a part that was copied but cannot be declared whole is not mixed with the next one") {
   Damaged whole;
   auto store = whole.open().store;
-  const auto fill_disk = [&](std::uint64_t) {
+  // The declaration is an empty file, so it is the sync of this device that fails.
+  const auto break_declaration = [&](std::uint64_t) {
     std::error_code exists_already;
     fs::create_symlink("/dev/full", mended_directory(whole.path()) + "/WHOLE.tmp", exists_already);
   };
   const StorePart part{.keys = {core::range_of_prefix("key 001")}};
-  const auto refused = keep_only(store, whole.options(), part, fill_disk);
+  const auto refused = keep_only(store, whole.options(), part, break_declaration);
   REQUIRE_FALSE(refused.has_value());
-  CHECK(refused.error().code == core::Errc::no_space);
+  CHECK(refused.error().detail.contains("WHOLE"));
   REQUIRE(store == nullptr);  // Otherwise the caller tries again with a smaller part.
 
   store = whole.open().store;
