@@ -507,8 +507,11 @@ bool Impl::may_resume() const {
 // With the ballast. More than enough if the file system does not tell.
 std::uint64_t Impl::free_bytes() const {
   std::uint64_t bytes = 0;
-  return env->GetFreeSpace(path, &bytes).ok() ? bytes + ballast.bytes()
-                                              : std::numeric_limits<std::uint64_t>::max();
+  if (!env->GetFreeSpace(path, &bytes).ok()) return std::numeric_limits<std::uint64_t>::max();
+  // For root, RocksDB also counts the reserved blocks, some of which ext4 gives to nobody.
+  if (const auto disk = ballast.measure(); disk.total_bytes != 0)
+    bytes = std::min(bytes, disk.free_bytes);
+  return bytes + ballast.bytes();
 }
 
 std::uint64_t Impl::log_bytes() const {
@@ -667,9 +670,7 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   // Values are large, and merging their entries costs little.
   const bool has_values = impl_->stale_values > 0 || (is_urgent && impl_->has_spared_values);
   // Even one delete can span the whole store, because its purge entry lies far from its key.
-  // For root, free_bytes() includes its reserve, which does not count when writes are refused.
-  const auto free_bytes = std::min(impl_->free_bytes(), impl_->needed_bytes());
-  const bool would_help = is_urgent && impl_->stale_bytes > free_bytes / stale_share;
+  const bool would_help = is_urgent && impl_->stale_bytes > impl_->free_bytes() / stale_share;
   const bool has_records = would_help || impl_->is_much_stale() || impl_->is_much_unmerged();
   // Even the log of an idle node grows, and only a flush gives its space back to the ballast.
   const bool has_long_log =

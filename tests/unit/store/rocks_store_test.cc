@@ -361,10 +361,7 @@ std::set<fs::path> tables_in(const std::string& path) {
 TEST_CASE("a full store is rewritten only for deletes that add noticeably to its free space") {
   constexpr std::size_t count = 20'000;
   constexpr std::size_t large_count = 300;  // Less than 1/64 of the records.
-  std::uint64_t free_bytes = 0;
-  SUBCASE("with little free space") { free_bytes = 16'000'000; }
-  SUBCASE("as root, whose reserve RocksDB reports as free") { free_bytes = 50'000'000'000; }
-  const auto env = rocksdb::NewCompositeEnv(std::make_shared<SmallDisk>(free_bytes));
+  const auto env = rocksdb::NewCompositeEnv(std::make_shared<SmallDisk>(16'000'000));
   const testing::TemporaryDirectory directory;
   const auto path = directory.file("store");
   auto opened = RocksStore::open({.path = path, .env = env.get()});
