@@ -200,6 +200,7 @@ struct RocksStore::Impl {
   bool is_much_unmerged() const;
   bool is_exhausted() const;
   void update_compaction_mode(const DiskUse& use);
+  core::Result<void> flush();
   core::Result<void> flush_all();
   core::Result<void> flush_between_writes();
   core::Result<RoundEnd> reclaim(const Round& round);
@@ -580,9 +581,18 @@ core::Result<void> Impl::end_log() {
   // waits for it for ever.
   if (memory.memtables->memory_usage() > memory.memtables->buffer_size() ||
       free_bytes() < needed_bytes()) {
-    const auto status = db->Flush({}, families);
-    if (!status.ok() && !want->note(status)) return failure(status, path);
+    return flush();
   }
+  return {};
+}
+
+// Blocks. A full disk is no error, but is noted in `want`.
+core::Result<void> Impl::flush() {
+  rocksdb::FlushOptions immediately;
+  // Otherwise it would first wait for a compaction of level 0, for ever if that has no space.
+  immediately.allow_write_stall = true;
+  const auto status = db->Flush(immediately, families);
+  if (!status.ok() && !want->note(status)) return failure(status, path);
   return {};
 }
 
@@ -634,9 +644,7 @@ core::Result<void> Impl::flush_all() {
 core::Result<void> Impl::flush_between_writes() {
   if (want->is_there) return {};  // See RocksStore::sync. The recovery flushes everything.
   STARLING_TRY(result_of(db->SyncWAL(), path));
-  const auto status = db->Flush({}, families);
-  if (!status.ok() && !want->note(status)) return failure(status, path);
-  return {};
+  return flush();
 }
 
 // Blocks.
