@@ -74,7 +74,8 @@ core::Result<void> keep_only(std::unique_ptr<RocksStore>& store, const RocksOpti
   }
   STARLING_TRY(copied);
   const auto declared = declare_whole(options.path, {});
-  // Also after an error: another call would add to this copy. The next start removes or uses it.
+  // Close the store even after an error, or another call would add to this copy. The next start
+  // removes or uses the copy.
   store.reset();
   STARLING_TRY(declared);
   store = STARLING_TRY(open_or_salvage(options, progress)).store;
