@@ -396,6 +396,7 @@ TEST_CASE_FIXTURE(Owner, "a comparison leaves what a satellite could not hold") 
   wait(10s);
   CHECK(rows_sent() == 0);
   a.del("s:large");
+  a.del("s:" + std::string(300, 'k'));
   replace_disk();
   settle_with(a);
   CHECK(rows_sent() == 0);
@@ -433,35 +434,38 @@ TEST_CASE_FIXTURE(Owner, "a satellite does not take over a prefix with a value t
   CHECK_FALSE(uploads().is_blocked());
 }
 
-TEST_CASE_FIXTURE(Owner, "the upstream warns once of keys that a download cannot hand over") {
-  const auto warnings = [this](const std::string& text) {
-    return std::ranges::count_if(a.notices, [&](auto& one) { return one.text.contains(text); });
-  };
-  const auto download = [this] {
-    replace_disk();
-    settle_with(a);
-  };
+TEST_CASE_FIXTURE(Owner, "a satellite does not take over a prefix with a key that it cannot hold") {
+  replace_disk();
   set_fields(a, "s:plain", 1, 2);
-  expire(a, "s:plain", in(a, 1h));
-  download();
-  CHECK(warnings("satellite s17 is taking over") == 0);
-
+  expire(a, "s:plain", in(a, 1h));  // The TTL of a whole key stops nothing.
+  std::string name = "s:odd";
   SUBCASE("a stream") {
-    change(a, "s:odd", [](Collection& key) {
+    change(a, name, [](Collection& key) {
       const core::Bytes fields[] = {"item", "1"};
       replica::Stream{key}.add(fields);
     });
   }
-  SUBCASE("a long key") { a.set("s:odd" + std::string(1000, 'k'), "v"); }
-  SUBCASE("a field with a TTL") {
-    set_fields(a, "s:odd", 1, 2);
-    change(a, "s:odd", [&](Collection& hash) { hash.amend_field("1", in(a, 1h)); });
+  SUBCASE("a long key") {
+    name.append(1000, 'k');
+    a.set(name, "v");
   }
-  download();
-  download();
-  CHECK(warnings("satellite s17 is taking over") == 1);
-  CHECK(warnings("s:odd") == 1);
-  CHECK(warnings(std::string(300, 'k')) == 0);
+  SUBCASE("a field with a TTL") {
+    set_fields(a, name, 1, 2);
+    change(a, name, [&](Collection& hash) { hash.amend_field("1", in(a, 1h)); });
+  }
+
+  connect(a);
+  wait(2min);
+  CHECK(rows_sent() == 0);
+  CHECK(shop.node.access_to(0, "s:plain") == Access::preparing);
+  CHECK(uploads().is_blocked());
+  CHECK(uploads().key == name);
+
+  call(a, name, [](RecordAccess& records, const core::Bytes& key) { records.erase(key); });
+  settle_with(a);
+  CHECK(shop.node.access_to(0, "s:plain") == Access::owned);
+  CHECK_FALSE(uploads().is_blocked());
+  CHECK(is_equal("s:plain"));
 }
 
 TEST_CASE_FIXTURE(Owner, "a new disk downloads its prefix before clients may use it") {
