@@ -1027,6 +1027,25 @@ TEST_CASE_FIXTURE(Fleet, "a satellite with a lead refuses the mirrored keys that
   SUBCASE("offline") {}
   SUBCASE("linked") { connect(a); }
   wait(5s);
+  // The keys that a scan finds, but whose type it cannot tell. Clients get an error for these.
+  const auto scan_for_hidden = [this] {
+    std::string names;
+    for (auto rest = core::range_of_prefix("p:"); !rest.is_empty();) {
+      shop.deliver(LocalScan{shop.make_reply_to(++shop.tickets), rest, 100});
+      const auto scanned = std::get<Scanned>(shop.reply_to(shop.tickets).value());
+      for (const auto& one : scanned.live) {
+        if (one.type == Type::none) names += core::decode_key(one.key).value() + " ";
+      }
+      rest = scanned.rest;
+    }
+    return names;
+  };
+  const auto count_keys = [this](core::Space database) {
+    return answer(shop.call({}, false, [database](RecordAccess& records) {
+      return std::to_string(records.live_records(database));
+    }));
+  };
+  CHECK(scan_for_hidden() == "p:set p:string ");
   const auto read = [this](const std::string& name) {
     const auto key = core::encode_key(name);
     return run(shop, key, false, [](Collection&) { return "OK"; });
@@ -1038,8 +1057,12 @@ TEST_CASE_FIXTURE(Fleet, "a satellite with a lead refuses the mirrored keys that
   CHECK(answer(shop.get("p:lasting")) == "v");
   CHECK(answer(shop.get("p:long")) == "v");
   CHECK(answer(shop.get("p:short")) == "(none)");
+  CHECK(count_keys(0).starts_with("refused"));
+  CHECK(count_keys(local) == "1");
 
   wait(13min, 1s);
+  CHECK(scan_for_hidden() == "");
+  CHECK_FALSE(count_keys(0).starts_with("refused"));
   CHECK(answer(shop.get("p:string")) == "(none)");
   CHECK(members_of(shop, "p:set") == "");
 }

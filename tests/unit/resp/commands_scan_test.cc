@@ -137,6 +137,17 @@ TEST_CASE("KEYS scans all keys in steps") {
   CHECK(server.ask("KEYS none*") == "*0\r\n");
 }
 
+TEST_CASE("a listing fails if it meets a key that has expired too early") {
+  FakeServer server;
+  server.node.put_user("price", "v");
+  server.node.put_user("session", "v");
+  server.node.expired_early.insert(core::encode_key("session"));
+  for (const std::string command : {"SCAN 0", "SCAN 0 TYPE hash", "KEYS *", "RANDOMKEY"}) {
+    CHECK(server.ask(command).contains("has expired too early here"));
+  }
+  CHECK(server.ask("KEYS p*") == "*1\r\n$5\r\nprice\r\n");
+}
+
 TEST_CASE("commands after a scan wait for it") {
   FakeServer server;
   server.node.put_user("a", "v");

@@ -257,7 +257,8 @@ void FakeNode::on_scan(const node::LocalScan& scan) {
   auto at = records_.lower_bound(scan.range.begin);
   for (; scanned.looked_at < scan.records; ++scanned.looked_at, ++at) {
     if (at == records_.end() || at->first >= scan.range.end) break;
-    if (at->second.head.is_live(now)) scanned.live.push_back({at->first});
+    const auto type = expired_early.contains(at->first) ? crdt::Type::none : crdt::Type::string;
+    if (at->second.head.is_live(now)) scanned.live.push_back({at->first, type});
   }
   const bool has_more = at != records_.end() && at->first < scan.range.end;
   scanned.rest = {has_more ? at->first : scan.range.end, scan.range.end};

@@ -43,6 +43,7 @@ class FakeNode final : public node::RecordAccess {
   bool is_satellite = false;
   std::optional<satellite::Scope> scope;
   std::set<core::Bytes> loading_prefixes;
+  std::set<core::Bytes> expired_early;  // Encoded keys that a scan lists without a type.
   reports::Daemon daemon;
   std::vector<node::LocalReply> comparison;  // The replies to a LocalCompare.
   node::LocalReply why = node::WhyReport{};  // The reply to a LocalWhy; the key is added.
