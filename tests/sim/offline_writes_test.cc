@@ -311,6 +311,29 @@ TEST_CASE_FIXTURE(Shop, "fields that expired offline and on the members are no l
   check_all_read({});
 }
 
+TEST_CASE_FIXTURE(Shop, "KI-563: expired offline writes are logged despite a restart") {
+  disconnect();
+  fleet.run_for(65min);  // The members cannot know a later hash, so its sweep awaits no repair.
+  hset(shop, "b", "added");
+  expire(shop, 1min);
+  stay_away();
+
+  fleet.alter_frame = [](std::size_t, node::Frame& frame) {
+    auto* const message = std::get_if<reconcile::Message>(&frame.body);
+    if (auto* const reply = std::get_if<reconcile::ProbeReply>(message))
+      reply->verdict = reconcile::Verdict::busy;
+  };
+  begin_return();
+  fleet.run_for(1min);
+  REQUIRE_FALSE(fleet.host(shop).status()->is_current);
+  CHECK_FALSE(expiry_warnings.empty());
+  fleet.kill(shop);
+  fleet.alter_frame = {};
+  fleet.start(shop);
+  wait_until_in_sync();
+  check_only_warning(shop, "1 write ");
+}
+
 TEST_CASE_FIXTURE(Shop, "increments that expired offline are journaled if their key is refused") {
   set(office, "5");
   expire(office, 1min);
