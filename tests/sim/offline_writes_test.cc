@@ -391,6 +391,49 @@ TEST_CASE_FIXTURE(Counter, "increments that expired offline are journaled after 
   CHECK(journaled_shares() == 1);
 }
 
+TEST_CASE_FIXTURE(Counter, "increments that expired offline add to a recent overwrite") {
+  bool is_full = true;
+  SUBCASE("of a string, with free space") { is_full = false; }
+  SUBCASE("of a string, on a full disk") {}
+  SUBCASE("of a field, on a full disk") { is_field = true; }
+  assign(office, "5");
+  set_ttl(office, 1min);
+  disconnect();
+  increment(shop);
+  set_ttl(office, 1h);
+  stay_away();
+  if (is_full) leave_free_space(40'000);
+
+  // The overwrite precedes the first repair. The shop is a member again, so nothing is purged.
+  fleet.alter_frame = [](std::size_t, node::Frame& frame) {
+    auto* const message = std::get_if<reconcile::Message>(&frame.body);
+    if (auto* const reply = std::get_if<reconcile::ProbeReply>(message))
+      reply->verdict = reconcile::Verdict::busy;
+  };
+  begin_return();
+  fleet.run_for(20s);
+  assign(office, "70");
+  fleet.run_for(5s);
+  fleet.alter_frame = {};
+  fleet.run_for(5min);
+  CHECK(read(office) == "73");
+  CHECK(journaled_shares() == 0);
+}
+
+TEST_CASE_FIXTURE(Counter, "increments that expired offline add to a long number on a full disk") {
+  assign(office, core::Bytes(100, '0') + "5");
+  set_ttl(office, 1min);
+  disconnect();
+  increment(shop);
+  set_ttl(office, 1h);
+  stay_away();
+  leave_free_space(40'000);
+  begin_return();
+  fleet.run_for(5min);
+  CHECK(read(office) == "8");
+  CHECK(journaled_shares() == 0);
+}
+
 TEST_CASE_FIXTURE(Counter, "KI-563: increments that expired offline are logged after a delete") {
   set(office, "5");
   expire(office, 1min);
