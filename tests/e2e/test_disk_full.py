@@ -28,6 +28,35 @@ DISK_MIB = 64
 NOBODY = 65534
 CHUNK = b"\0" * (1 << 16)
 IMAGES, IMAGE_BYTES = 400, 200_000  # More than the disk holds.
+# Not every kernel has quotas. This library makes a full disk look like one: calls fail with EDQUOT, and half of it seems free.
+QUOTA_LIBRARY = """
+#define _GNU_SOURCE
+#include <errno.h>
+#include <sys/statvfs.h>
+#include <sys/syscall.h>
+long syscall(long, ...);
+void* dlsym(void*, const char*);
+#define RTLD_NEXT ((void*)-1)
+
+static long with_quota(long result) {
+  if (result < 0 && errno == ENOSPC) errno = EDQUOT;
+  return result;
+}
+long write(int file, const void* data, long bytes) { return with_quota(syscall(SYS_write, file, data, bytes)); }
+
+#define DEFINE(suffix) \\
+  int fallocate##suffix(int file, int mode, long at, long bytes) { \\
+    return with_quota(syscall(SYS_fallocate, file, mode, at, bytes)); \\
+  } \\
+  int posix_fallocate##suffix(int file, long at, long bytes) { return fallocate(file, 0, at, bytes) == 0 ? 0 : errno; } \\
+  int statvfs##suffix(const char* path, struct statvfs##suffix* disk) { \\
+    const int result = ((typeof(&statvfs##suffix))dlsym(RTLD_NEXT, "statvfs" #suffix))(path, disk); \\
+    if (result == 0) disk->f_bavail = disk->f_bfree = disk->f_blocks / 2; \\
+    return result; \\
+  }
+DEFINE()
+DEFINE(64)
+"""
 checks = Checks()
 
 
@@ -361,6 +390,35 @@ def start_without_new_files(cluster, disk, cause):
     cluster.wait_linked().wait_equal()
 
 
+def exceed_quota(cluster, disk):
+    """Only a failed allocation tells the node that it has no space."""
+    b = cluster["b"]
+    library = b.folder / "quota.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-x", "c", "-", "-o", library], input=QUOTA_LIBRARY, text=True, check=True)
+    b.stop()
+    b.wrapper = ["env", f"LD_PRELOAD={library}"]
+    b.start().wait_ready()
+    b.redis("MSET", "kept", 1, "deleted", 1)
+    wait_until((disk.folder / "ballast").exists, 10, "the ballast")
+    disk.fill()
+    writer = Writer(b)
+
+    def find_refusal():
+        assert b.is_running(), b.log_tail()
+        return writer.write()
+    contains(wait_until(find_refusal, 60, "a refusal", interval=0), "ERR disk is 100 % full")
+    equal(b.redis("DEL", "deleted"), 1)
+    equal(b.redis("KEYS", "kept*"), [b"kept"])
+
+    b.kill()
+    disk.fill()
+    b.start()
+    wait_until(lambda: not missing_or_down(b, writer.acknowledged), 30, "reads after a restart")
+    disk.free()
+    wait_until(lambda: writer.write() is None, 30, "a write within the quota")
+    cluster.wait_linked().wait_equal()
+
+
 def rejoin_without_space(cluster, disk):
     """A join saves a key and a secret in files of their own."""
     a, b = cluster.nodes
@@ -422,6 +480,7 @@ def main():
         ("a node reports its full disk, serves reads, restarts, recovers, and loses no write", play, 2),
         ("it starts although another program takes every free byte", greedy_neighbour, 2),
         ("the ballast takes back the space that it has lent", regrow_ballast, 2),
+        ("a node treats an exceeded quota as a full disk", exceed_quota, 2),
         ("a removed node rejoins although its disk has no free byte", rejoin_without_space, 2),
         ("a worker can record the job that it has popped", popped_job, 2, {"queues.allow_pops": [""]}),
         ("a full node purges once a lost member is forgotten", purge_on_full_disk, 3, {"disk_full": "16MiB", "disk_tight": "20MiB"}),

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cerrno>
+#include <cstring>
 #include <latch>
 #include <map>
 #include <thread>
@@ -189,6 +191,29 @@ TEST_CASE("on a full disk a write is refused, a patient write waits, and nothing
     CHECK((*survivor)->fetch(core::encode_key(name), ports::Want::values)->presence ==
           ports::Presence::found);
   }
+}
+
+TEST_CASE("an exceeded disk quota counts as a full disk") {
+  Faulty faulty;
+  REQUIRE(faulty.store->write(Faulty::batch(1)).has_value());
+  faulty.disk.orders().set([](Act act, const std::string& name) {
+    if (act != Act::append) return IOStatus::OK();
+    return IOStatus::IOError("While appending to file: " + name, std::strerror(EDQUOT));
+  });
+  const auto refused = faulty.store->write(Faulty::batch(2));
+  REQUIRE(refused.has_value());
+  CHECK(*refused == ports::WriteOutcome::refused);
+  CHECK(faulty.store->measure_disk().is_out_of_space);
+
+  std::atomic<bool> is_written = false;
+  std::jthread patient{
+      [&] { is_written = faulty.store->write_blocking(Faulty::batch(2)).has_value(); }};
+  while (faulty.disk.orders().refused < 3) std::this_thread::yield();  // It has checked for space.
+  faulty.heal();
+  patient.join();
+  CHECK(is_written);
+  faulty.open();
+  CHECK((faulty.has(1) && faulty.has(2)));
 }
 
 TEST_CASE("the store goes on after it could not create a new log") {
