@@ -367,6 +367,7 @@ def start_without_new_files(cluster, disk, cause):
     restart_as_nobody(b)
     b.redis("SET", "kept", 1)
     b.kill()
+    shutil.rmtree(disk.folder / "ballast.inodes", ignore_errors=True)  # Release 0.4 leaves none.
     disk.fill()
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
         systemd.bind(str(b.folder / "notify"))
@@ -387,6 +388,22 @@ def start_without_new_files(cluster, disk, cause):
     b.wait_ready()
     equal(b.redis("GET", "kept"), b"1")
     wait_until(lambda: Writer(b).write() is None, 30, "a write when there is space")
+    cluster.wait_linked().wait_equal()
+
+
+def start_without_inodes(cluster, disk):
+    """Another program takes every inode that becomes free."""
+    b = cluster["b"]
+    b.redis("HSET", "hash", "field", "value")
+    for _ in range(3):
+        b.kill()
+        disk.fill()
+        b.start().wait_ready()
+        equal((b.redis("KEYS", "*"), b.redis("HVALS", "hash")), ([b"hash"], [b"value"]))
+        contains(Writer(b).write_expecting_reply() or "no refusal", "ERR disk has no free inodes")
+    disk.free()
+    wait_until(lambda: Writer(b).write() is None, 30, "a write when there are inodes")
+    wait_until(lambda: len(os.listdir(disk.folder / "ballast.inodes")) == 32, 10, "the ballast has its inodes back")
     cluster.wait_linked().wait_equal()
 
 
@@ -494,7 +511,9 @@ def main():
         (DiskWithoutInodes, "a node serves reads without free inodes, and recovers",
          functools.partial(run_without_new_files, cause="ERR disk has no free inodes")),
         (Ext4Disk, "a start waits on a disk that root has filled", functools.partial(start_without_new_files, cause="disk is full")),
-        (DiskWithoutInodes, "a start waits for free inodes", functools.partial(start_without_new_files, cause="no free inodes")),
+        (DiskWithoutInodes, "a node starts and serves reads without free inodes", start_without_inodes),
+        (DiskWithoutInodes, "a start waits for free inodes if the ballast has none",
+         functools.partial(start_without_new_files, cause="no free inodes")),
     ]
     side_by_side(checks, *(functools.partial(on_small_disk, *case, 2, kind=kind) for kind, *case in on_other_disks),
                  *(functools.partial(on_small_disk, *case) for case in cases))
