@@ -368,7 +368,7 @@ struct Checked {
   hashes @2 :List(RowHash);
   # The upstream's rows in those buckets.
   keys @3 :List(KeyRows);
-  # Of a download. Without an end, it only names a key with a value that is too large for a row.
+  # Of a download. Without an end, it only names a key that a satellite cannot hold.
   lagging @4 :Text;
   # A member whose writes the upstream is waiting for.
 }

@@ -31,8 +31,6 @@ inline constexpr std::int64_t set_aside_margin_ms = 200;
 // ---- cuts and the tree ------------------------------------------------------------------------
 // The notice that names the member which holds the horizon back is repeated at this interval.
 inline constexpr auto horizon_held_logged_again = 1h;
-// The warning about keys that a satellite cannot hold: at most one per satellite and write prefix.
-inline constexpr auto unfit_keys_logged_again = 1h;
 
 // ---- sessions ---------------------------------------------------------------------------------
 // The first value of `repair_rate = "auto"`, in bytes a second.

@@ -103,7 +103,7 @@ struct UploadStatus {
     busy,
     disk_full,
     unreadable,   // `key` is corrupt here.
-    oversized,    // A download is refused, because `key` has a value that is too large for a row.
+    unfit,        // A download is refused, because a satellite cannot hold `key` as it is.
     member_lags,  // A download waits for the writes of `lagging`.
     not_granted,  // The upstream's version of the scope lacks a stream or a write prefix.
     retired,      // So does the newest version, but `key` still has data.

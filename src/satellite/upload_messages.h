@@ -164,7 +164,7 @@ struct Checked {
   core::Bytes end{};  // It covers the range up to here. Empty: the satellite must ask again later.
   std::uint64_t differing = 0;    // Bit n: the nth digest differs.
   std::vector<RowHash> hashes{};  // The upstream's rows in those buckets.
-  // Of a download. Without an `end`, it only names a key with a value that is too large for a row.
+  // Of a download. Without an `end`, it only names a key that a satellite cannot hold.
   std::vector<KeyRows> keys{};
   std::string lagging{};  // A member whose writes the upstream is waiting for.
   friend bool operator==(const Checked&, const Checked&) = default;

@@ -135,9 +135,8 @@ class RowListing : public std::enable_shared_from_this<RowListing> {
       if (refusal && refusal != Refusal::corrupt && refusal != Refusal::too_large)
         return done_(std::nullopt);
       if (refusal) part_ = {.rows = page_.rows + 1, .bytes = page_.bytes};
-      if (refusal == Refusal::too_large && satellite::is_uploadable(key)) part_.oversized = key;
+      if (refusal == Refusal::too_large) part_.unfit = key;
       page_.is_damaged |= refusal == Refusal::corrupt;
-      if (page_.oversized.empty()) page_.oversized = part_.oversized;
       if (page_.unfit.empty()) page_.unfit = part_.unfit;
       page_.rows = part_.rows;
       page_.bytes = part_.bytes;
@@ -148,17 +147,16 @@ class RowListing : public std::enable_shared_from_this<RowListing> {
   }
 
   void list_key(RecordAccess& records, const core::Bytes& key) {
-    if (!satellite::is_uploadable(key)) {
+    auto rows = read_key_row(records, key);
+    part_.bytes += satellite::bytes_of(rows);
+    if (rows.type == Type::none) return;
+    if (rows.type > Type::zset || !satellite::is_uploadable(key)) {
       part_.unfit = key;
       return;
     }
-    auto rows = read_key_row(records, key);
-    part_.bytes += satellite::bytes_of(rows);
-    if (rows.type > Type::zset) part_.unfit = key;
-    if (rows.type == Type::none || rows.type > Type::zset) return;
     if (crdt::is_over(rows.expiry_ms, query_.expired_by_ms)) return;
     if (rows.value.size() > replica::OwnKeys::row_bytes_max) {
-      part_.oversized = key;
+      part_.unfit = key;
       return;
     }
     const bool is_collection = rows.type != Type::string;
@@ -188,7 +186,7 @@ class RowListing : public std::enable_shared_from_this<RowListing> {
       ++part_.rows;
       part_.bytes += name.size() + row.name.size() + row.value.size();
       if (!satellite::is_uploadable(row)) {
-        part_.oversized = rows.key;
+        part_.unfit = rows.key;
         return true;
       }
       if (query_.has_values) {

@@ -38,8 +38,9 @@ struct RowPage {
   std::size_t rows = 0;                      // These two include what was left out.
   std::size_t bytes = 0;
   bool is_damaged = false;  // It also leaves out a corrupt key.
-  core::Bytes oversized{};  // A key with a value that was left out for its size; empty: none.
-  core::Bytes unfit{};  // The first list, stream, long key or hash with a field TTL; empty: none.
+  // The first key that a satellite could not hold as it is: a list, a stream, a long key, or one
+  // with a field TTL or with a value that is too large for a row. Empty: none.
+  core::Bytes unfit{};
 };
 // Takes several turns, which `calls` must outlive. `done` gets nothing if the node is too busy.
 void list_rows(OwnCalls& calls, RowQuery query, std::function<void(std::optional<RowPage>)> done);

@@ -1,14 +1,9 @@
 #include "node/satellites/row_checker.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "core/guards.h"
-#include "core/key.h"
-#include "node/limits.h"
-#include "replica/state/own_keys.h"
 #include "satellite/limits.h"
 #include "satellite/rows.h"
 
@@ -85,39 +80,17 @@ void RowChecker::on_listed(satellite::LinkId id, std::optional<RowPage> page) {
   const auto& check = *link->second.check;
   // Another member may repair the key. A satellite that lacked it would delete it.
   if (!page || (page->is_damaged && check.is_download())) return reply(id, satellite::Checked{});
-  // The satellite would take a part of this key for all of it, and later erase the rest.
-  if (check.is_download() && !page->oversized.empty()) {
-    satellite::KeyRows named{.key = std::move(page->oversized)};
+  // The satellite would miss this key or a part of it, and its uploads would erase that.
+  if (check.is_download() && !page->unfit.empty()) {
+    satellite::KeyRows named{.key = std::move(page->unfit)};
     return reply(id, satellite::Checked{.keys = {std::move(named)}});
   }
-  if (check.is_download() && !page->unfit.empty()) warn_of_unfit(link->second, page->unfit);
   auto checked = check.is_download()
                      ? satellite::Checked{.keys = std::move(page->keys)}
                      : satellite::compare_digests(check.digests, std::move(page->hashes));
   if (check.is_download()) unpaid_bytes_ += page->bytes;
   checked.end = std::move(page->end);
   reply(id, std::move(checked));
-}
-
-void RowChecker::warn_of_unfit(const Link& link, const core::Bytes& key) {
-  const auto now = clock_.instant();
-  std::erase_if(quiet_until_, [now](const auto& one) { return one.second <= now; });
-  for (const auto& prefix : link.scope->write_prefixes()) {
-    if (!key.starts_with(prefix)) continue;
-    if (!quiet_until_.try_emplace({link.name, prefix}, now + limits::unfit_keys_logged_again)
-             .second)
-      return;
-  }
-  constexpr auto bytes_max = replica::OwnKeys::key_bytes_max;
-  auto shown = core::decode_key(key).value_or("");
-  if (shown.size() > bytes_max) shown = shown.substr(0, bytes_max) + "...";
-  shared_.out.notice(
-      core::Severity::warning, "uploads",
-      fmt::format("the satellite {} is taking over a write prefix with keys that it cannot hold. "
-                  "Lists, streams and keys above {} bytes stay on the members, whose clients "
-                  "cannot delete them; a list or stream is replaced if the satellite writes a key "
-                  "of that name; and hash fields lose their TTLs. The first such key is {}",
-                  link.name, bytes_max, shown));
 }
 
 // The satellite takes equal rows for delivered ones, so they must be durable.

@@ -9,7 +9,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "node/api/event.h"
 #include "node/context/shared.h"
@@ -29,9 +28,7 @@ class RowChecker {
   RowChecker(Shared& shared, OwnCalls& calls, satellite::Upstream::Callbacks callbacks,
              AwaitCompleteness await_completeness);
 
-  void on_link_up(const SatelliteLinkUp& event) {
-    links_[event.link] = {event.scope, event.sender.name};
-  }
+  void on_link_up(const SatelliteLinkUp& event) { links_[event.link] = {event.scope}; }
   // These two ignore an unknown link.
   void on_link_down(satellite::LinkId id) { links_.erase(id); }
   void on_request(satellite::LinkId id, satellite::CheckRows check);
@@ -42,13 +39,11 @@ class RowChecker {
  private:
   struct Link {
     std::shared_ptr<const satellite::Scope> scope;
-    std::string name{};                           // Of the satellite.
     std::optional<satellite::CheckRows> check{};  // The open request.
   };
 
   void serve(satellite::LinkId id, const satellite::CheckRows& check);
   void on_listed(satellite::LinkId id, std::optional<RowPage> page);
-  void warn_of_unfit(const Link& link, const core::Bytes& key);
   void reply(satellite::LinkId id, satellite::Reply::Body body);
 
   Shared& shared_;
@@ -62,8 +57,6 @@ class RowChecker {
   pacing::TokenBucket rate_;
   std::size_t unpaid_bytes_ = 0;  // Listed, but not yet taken from `rate_`.
   core::Instant paid_at_{};
-  // By satellite and write prefix. It outlasts links, so reconnecting cannot flood the log.
-  std::map<std::pair<std::string, core::Bytes>, core::Instant> quiet_until_;
 };
 
 }

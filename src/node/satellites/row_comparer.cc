@@ -49,7 +49,7 @@ void RowComparer::clear() {
   downloads_.clear();
   page_.reset();
   lagging_.clear();
-  oversized_.clear();
+  unfit_.clear();
 }
 
 std::optional<core::Hlc> RowComparer::oldest() const {
@@ -147,11 +147,11 @@ bool RowComparer::on_checked(satellite::Checked checked) {
   if (!std::exchange(is_asking_, false)) return false;
   if (!page_) return true;
   lagging_ = checked.lagging;
-  oversized_.clear();
+  unfit_.clear();
   if (checked.end.empty() && !checked.keys.empty()) {
-    if (!is_downloading() || !satellite::is_valid(*scope_, checked.keys.front())) return false;
-    oversized_ = checked.keys.front().key;
-    // This takes an operator, and the upstream reads the large value for each attempt.
+    if (!is_downloading() || !scope_->writes(checked.keys.front().key)) return false;
+    unfit_ = checked.keys.front().key;
+    // This takes an operator, and the upstream may read a large value for each attempt.
     pause(satellite::limits::refused_pause_most);
     return true;
   }

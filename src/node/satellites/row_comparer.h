@@ -60,8 +60,8 @@ class RowComparer {
   std::optional<core::Hlc> oldest() const;
   // The member for whose data the upstream was waiting at its last reply; empty: none.
   const std::string& lagging() const { return lagging_; }
-  // The key for whose size the upstream has refused the download in its last reply; empty: none.
-  const core::Bytes& oversized() const { return oversized_; }
+  // The key for which the upstream has refused the download in its last reply; empty: none.
+  const core::Bytes& unfit() const { return unfit_; }
   // Since the start.
   std::uint64_t rows_downloaded() const { return rows_downloaded_; }
 
@@ -112,7 +112,7 @@ class RowComparer {
   pacing::Backoff overwrites_;
   core::Instant overwritten_at_{};
   std::string lagging_;
-  core::Bytes oversized_;
+  core::Bytes unfit_;
   std::uint64_t rows_downloaded_ = 0;
 };
 

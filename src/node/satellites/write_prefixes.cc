@@ -464,7 +464,7 @@ void WritePrefixes::report(UploadStatus& status) const {
 
   if (const auto* const key = link_ ? changed_.first_refused() : nullptr)
     status.note(refused_for_, *key);
-  if (link_ && !comparer_.oversized().empty()) status.note(oversized, comparer_.oversized());
+  if (link_ && !comparer_.unfit().empty()) status.note(unfit, comparer_.unfit());
   const bool has_waited = clock_.instant() >= download_began_at_ + satellite::limits::lagging_after;
   if (link_ && has_waited && !comparer_.lagging().empty()) status.note(member_lags);
   if (link_ && !is_granted() && !in_scope_.empty()) status.note(not_granted);

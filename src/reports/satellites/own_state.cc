@@ -29,8 +29,9 @@ constexpr std::chrono::seconds connect_grace{10};
 constexpr auto enrol_again =
     "run starling satellites invite SCOPE --name NAME on a member, and starling join INVITATION "
     "here, with --keep-data if this satellite uploads";
-constexpr auto oversized_cause =
-    "a write prefix cannot be downloaded, because the members have a value above 1 MiB under it";
+constexpr auto unfit_cause =
+    "a write prefix cannot be downloaded, because the members have a list, a stream, a field TTL, "
+    "a key above 256 bytes or a value above 1 MiB under it";
 constexpr auto wait_for_member = "wait; if this lasts, run starling doctor on that member";
 
 // ---- the link -----------------------------------------------------------------------------------
@@ -159,8 +160,8 @@ bool is_waiting_for_member(const node::Status& status) {
   return status.satellite->loading == status.uploads->loading;
 }
 
-bool has_oversized_value(const node::Status& status) {
-  return status.uploads && status.uploads->problem == satellite::UploadStatus::Problem::oversized;
+bool has_unfit_key(const node::Status& status) {
+  return status.uploads && status.uploads->problem == satellite::UploadStatus::Problem::unfit;
 }
 
 // Empty if it is in sync.
@@ -170,7 +171,7 @@ std::string why_not_in_sync(const node::Status& status, const ConnectionStatus& 
     case MirrorStatus::State::offline:
       return why_offline(connection);
     case MirrorStatus::State::catching_up:
-      if (has_oversized_value(status)) return oversized_cause;
+      if (has_unfit_key(status)) return unfit_cause;
       if (is_waiting_for_member(status)) {
         return fmt::format("it is waiting until {} has caught up with the member {}",
                            connection.upstream_name, status.uploads->lagging);
@@ -277,10 +278,10 @@ UploadTrouble trouble_of(satellite::UploadStatus::Problem problem) {
     case unreadable:
       return {"one of the keys cannot be read here, so the members keep their copy",
               "starling status names the key; write it again, or delete it", true};
-    case oversized:
-      return {oversized_cause,
+    case unfit:
+      return {unfit_cause,
               "starling status names the key. On a member, run starling satellites remove NAME, "
-              "then rename, shorten or delete the key, and run starling satellites invite SCOPE "
+              "then rename, correct or delete the key, and run starling satellites invite SCOPE "
               "--name NAME; then run starling join --keep-data INVITATION here",
               true};
     case member_lags:
@@ -383,7 +384,7 @@ api::SatelliteStatus satellite_status(const node::Status& status,
       .state = static_cast<api::MirrorState>(mirror.state),
       .why_not_in_sync = why_not_in_sync(status, connection),
       .needs_operator =
-          is_linked ? has_oversized_value(status) : remedy_for(connection, mirror).needs_operator,
+          is_linked ? has_unfit_key(status) : remedy_for(connection, mirror).needs_operator,
       .refusal = std::string{satellite::word_of(connection.failure.refusal)},
       .name = connection.name,
       .loading = mirror.loading,

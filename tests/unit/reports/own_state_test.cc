@@ -119,7 +119,7 @@ TEST_CASE("nobody is kept waiting for a download that a large value has stopped"
   from.node.satellite->state = State::catching_up;
   from.node.uploads = satellite::UploadStatus{.loading = {"stock:s17:"}};
   CHECK_FALSE(satellite_status(from.node, *from.daemon.upstream).needs_operator);
-  from.node.uploads->problem = satellite::UploadStatus::Problem::oversized;
+  from.node.uploads->problem = satellite::UploadStatus::Problem::unfit;
   CHECK(satellite_status(from.node, *from.daemon.upstream).needs_operator);
 }
 

@@ -289,8 +289,8 @@ Outcome<bool> may_hand_over_prefixes(const InviteSatellite& command, Context con
   if (!keys || keys->empty()) return true;
   context.output.note(fmt::format(
       "A satellite cannot hold lists, streams or field TTLs under its write prefixes: {}\n"
-      "Rename or delete these keys first. Otherwise the fields lose their TTLs, and the lists and "
-      "streams stay on the members, whose clients can no longer delete them.",
+      "Rename or delete these keys first. Otherwise the satellite cannot download its prefix, and "
+      "you must remove it again to change them.",
       some_names(*keys)));
   return agreed(command.has_yes, "Invite the host anyway?",
                 fmt::format("starling satellites invite {} --name {}{}", shell_word(command.scope),
