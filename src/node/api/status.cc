@@ -159,8 +159,9 @@ std::string_view text_of(SyncProblem sync_problem) {
     case SyncProblem::no_space_there:
       return "its disk is too full for this node's records";
     case SyncProblem::refused:
-      return "this node rejects some of its records because they are corrupt, have future "
-             "timestamps or exceed a maximum TTL";
+      // A record may also just be waiting for another one. The CLI of 0.4 matches the last words.
+      return "this node rejects some of its records; if this lasts, they may be corrupt, have "
+             "future timestamps or exceed a maximum TTL";
     case SyncProblem::refused_there:
       return "it cannot accept some of this node's records";
     case SyncProblem::both_behind:
