@@ -80,6 +80,7 @@ struct Holders {
 };
 struct ScannedKey {
   core::Bytes key;  // Encoded.
+  // `none`: only a satellite's lead has ended this mirrored key. See Refusal::expired_early.
   crdt::Type type = crdt::Type::string;
 };
 struct Scanned {

@@ -29,13 +29,13 @@ KeyState state_with_siblings(replica::Collection& collection) {
   return state;
 }
 
-// The members may have a lead of their own, so the date is only a lower bound for their time.
-std::optional<std::uint64_t> members_time_if_apart(stability::NodeTime ours, core::Hlc upstream) {
-  const auto members_ms = std::max(ours.date_ms, upstream.signed_ms());
-  if (ours.ms - members_ms <= stability::limits::clock_in_step_ms) return std::nullopt;
-  return static_cast<std::uint64_t>(members_ms);
 }
 
+// The members may have a lead of their own, so the date is only a lower bound for their time.
+std::optional<std::uint64_t> CallAccess::members_time_if_apart(stability::NodeTime ours) const {
+  const auto members_ms = std::max(ours.date_ms, storage_.upstream_time.signed_ms());
+  if (ours.ms - members_ms <= stability::limits::clock_in_step_ms) return std::nullopt;
+  return static_cast<std::uint64_t>(members_ms);
 }
 
 void CallAccess::begin(const LocalCall& call, const AttemptTerms& terms) {
@@ -47,8 +47,7 @@ void CallAccess::begin(const LocalCall& call, const AttemptTerms& terms) {
   added_.clear();
   added_bytes_ = 0;
   made_.reset();
-  if (storage_.options.is_satellite)
-    members_ms_ = members_time_if_apart(node_time(), storage_.upstream_time);
+  if (storage_.options.is_satellite) members_ms_ = members_time_if_apart(node_time());
   if (split_call_.is_idle()) return;
   for (const auto& key : call.keys) check_lock(key);
 }
@@ -297,6 +296,9 @@ std::optional<Refused> CallAccess::refusal(bool needs_space) const {
 }
 
 std::uint64_t CallAccess::live_records(core::Space database) const {
+  // The counts do not tell which keys only the lead has ended.
+  if (members_ms_ && !storage_.own_keys.databases[database])
+    transaction_.refuse(Refusal::expired_early);
   needs_key_count_ = replica_.is_recounting_expired();
   if (needs_key_count_) transaction_.note_listing_miss();
   return storage_.keys()[database] + transaction_.keys_added(database);

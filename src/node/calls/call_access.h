@@ -57,6 +57,11 @@ class CallAccess final : public RecordAccess {
 
   void on_rules_changed() { ++rule_changes_; }
 
+  // These two are for satellites, and need no running attempt.
+  // The time that the members have reached; none, unless `ours` is too far ahead of it.
+  std::optional<std::uint64_t> members_time_if_apart(stability::NodeTime ours) const;
+  bool is_mirrored(core::BytesView key) const;
+
   bool add_key(core::BytesView key) override;
   bool has_cache_misses() const override { return transaction_.has_cache_misses(); }
   bool runs_once() const override;
@@ -110,7 +115,6 @@ class CallAccess final : public RecordAccess {
   // members may still serve something that has expired here. An application would believe a nil.
   void check_lead(core::BytesView key, const core::RecordHead& head);
   void check_lead(const Collection& whole);
-  bool is_mirrored(core::BytesView key) const;
   const core::Record* base_of(core::BytesView key, ports::Want want);
   // The string without its shares.
   const core::Record* string_of(core::BytesView key, ports::Want want);
@@ -127,8 +131,7 @@ class CallAccess final : public RecordAccess {
   PopGrace& pop_grace_;
   const LocalCall* call_ = nullptr;
   AttemptTerms terms_;
-  // On a satellite whose node time is too far ahead of it: the time that the members have reached.
-  std::optional<std::uint64_t> members_ms_;
+  std::optional<std::uint64_t> members_ms_;  // On a satellite: see members_time_if_apart().
   core::Duration time_{};
   std::uint64_t rule_changes_ = 0;
   bool keeps_answer_ = false;

@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "crdt/key_metadata.h"
 #include "node/api/event.h"
 #include "node/calls/call_access.h"
 #include "node/calls/waiting_calls.h"
@@ -82,6 +83,13 @@ class LocalCalls {
   void list_siblings(Scan scan);
   void list_bases(Scan scan);
   Scanned result_of(Scan scan, ports::Listing bases) const;
+  // For a mirrored key of a satellite that is too far ahead: the time of the members.
+  std::optional<std::uint64_t> members_time_for(core::BytesView key) const;
+  // Each adds `key` if its record or metadata is live, or if only a lead has ended it.
+  void add_string(core::Bytes key, const core::RecordHead& head,
+                  std::vector<ScannedKey>& found) const;
+  void add_collection(core::BytesView key, const crdt::KeyMetadata& entry,
+                      std::vector<ScannedKey>& found) const;
   // The call must hold the range loader's reservation, so only one call has listings at a time.
   void begin_listing(WaitingCall& call, KeyQuery query);
   // Runs the call again when its last listing is long enough.

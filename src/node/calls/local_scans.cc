@@ -60,16 +60,42 @@ LocalCalls::Scan LocalCalls::next_part(LocalScan call) const {
   return scan;
 }
 
+std::optional<std::uint64_t> LocalCalls::members_time_for(core::BytesView key) const {
+  if (!storage_.options.is_satellite) return std::nullopt;
+  const auto members_ms = access_.members_time_if_apart(clock_.node_time());
+  if (!members_ms || !access_.is_mirrored(key)) return std::nullopt;
+  return members_ms;
+}
+
+void LocalCalls::add_string(core::Bytes key, const core::RecordHead& head,
+                            std::vector<ScannedKey>& found) const {
+  if (head.is_live(clock_.hlc().ms())) return found.push_back({std::move(key)});
+  const auto members_ms = members_time_for(key);
+  if (members_ms && head.is_live(*members_ms)) found.push_back({std::move(key), crdt::Type::none});
+}
+
+void LocalCalls::add_collection(core::BytesView key, const crdt::KeyMetadata& entry,
+                                std::vector<ScannedKey>& found) const {
+  const auto type = entry.type_at(clock_.hlc().ms());
+  if (type == crdt::Type::none) {
+    const auto members_ms = members_time_for(key);
+    if (!members_ms) return;
+    // The entry forgets the type once it has noticed the end.
+    const bool has_ended_early =
+        entry.hidden_since_ms > *members_ms || entry.type_at(*members_ms) != crdt::Type::none;
+    if (!has_ended_early) return;
+  }
+  found.push_back({core::Bytes{key}, type});
+}
+
 void LocalCalls::list_metadata(Scan scan) {
   if (storage_.records.metadata_filter().entries() == 0) return list_siblings(std::move(scan));
   const auto entries = core::metadata_of(scan.range);
   storage_.list(entries, scan_limits(ports::Want::values),
                 [this, entries, scan = std::move(scan)](const ports::Listing& listing) mutable {
                   for (const auto& [key, record, bytes] : listing.records) {
-                    const auto type =
-                        crdt::KeyMetadata::decode(record.value).type_at(clock_.hlc().ms());
-                    if (type == crdt::Type::none) continue;
-                    scan.found.push_back({core::Bytes{core::base_of_derived(key)}, type});
+                    add_collection(core::base_of_derived(key),
+                                   crdt::KeyMetadata::decode(record.value), scan.found);
                   }
                   if (listing.covered.end < entries.end) {
                     scan.range.end = listing.covered.end.substr(core::metadata_prefix.size());
@@ -87,9 +113,8 @@ void LocalCalls::list_siblings(Scan scan) {
                 [this, siblings, scan = std::move(scan)](const ports::Listing& listing) mutable {
                   for (const auto& listed : listing.records) {
                     core::Bytes key{core::record_of_sibling(listed.key)};
-                    const bool counts = listed.record.head.is_live(clock_.hlc().ms()) &&
-                                        storage_.conflict_rules().rule_for(key) != nullptr;
-                    if (counts) scan.found.push_back({std::move(key)});
+                    if (storage_.conflict_rules().rule_for(key) == nullptr) continue;
+                    add_string(std::move(key), listed.record.head, scan.found);
                   }
                   if (listing.covered.end < siblings.end) {
                     scan.range.end = core::record_of_sibling(listing.covered.end);
@@ -128,11 +153,10 @@ Scanned LocalCalls::result_of(Scan scan, ports::Listing bases) const {
   std::erase_if(live, [&](const ScannedKey& one) { return one.key >= end; });
   scanned.looked_at = live.size();
   const bool has_others = !live.empty();
-  const auto now_ms = clock_.hlc().ms();
   for (auto& listed : bases.records) {
     if (listed.key >= end) break;
     ++scanned.looked_at;
-    if (listed.record.head.is_live(now_ms)) live.push_back({std::move(listed.key)});
+    add_string(std::move(listed.key), listed.record.head, live);
   }
   if (has_others) {
     std::ranges::stable_sort(live, {}, &ScannedKey::key);

@@ -56,14 +56,20 @@ class ListingOperation : public AskingOperation {
  protected:
   explicit ListingOperation(Caller caller) : AskingOperation{caller}, user_{caller.session.user} {}
 
-  // The answer without the keys that the user may not read. Null if the node has refused.
+  // The answer without the keys that the user may not read. Null: `answer` is now a refusal.
   node::Scanned* readable_part(node::LocalReply& answer) const {
     auto* const scanned = std::get_if<node::Scanned>(&answer);
-    if (scanned == nullptr || !user_ || user_->readable.matches_all()) return scanned;
-    std::erase_if(scanned->live, [this](const auto& one) {
-      return !user_->readable.matches(core::decode_key(one.key).value_or(""));
-    });
-    return scanned;
+    if (scanned == nullptr) return nullptr;
+    if (user_ && !user_->readable.matches_all()) {
+      std::erase_if(scanned->live, [this](const auto& one) {
+        return !user_->readable.matches(core::decode_key(one.key).value_or(""));
+      });
+    }
+    // The permissions come first. Otherwise the refusal would tell that a hidden key exists.
+    const auto has_type = [](const node::ScannedKey& one) { return one.type != crdt::Type::none; };
+    if (std::ranges::all_of(scanned->live, has_type)) return scanned;
+    answer = node::Refused{.why = node::Refusal::expired_early};
+    return nullptr;
   }
 
  private:

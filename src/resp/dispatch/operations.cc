@@ -102,7 +102,7 @@ std::string text_of(const node::Refused& refused) {
     case node::Refusal::out_of_scope:
       return "NOPERM this satellite cannot write that key; starling status shows its scope";
     case node::Refusal::expired_early:
-      return "ERR this satellite's time is ahead, so the key has expired too early here; see "
+      return "ERR this satellite's time is ahead, so a key has expired too early here; see "
              "starling doctor";
     case node::Refusal::not_uploadable:
       return "ERR this satellite could not upload that: a write prefix takes no lists, streams or "
