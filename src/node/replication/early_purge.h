@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -97,10 +98,21 @@ class EarlyPurge {
     state_ = State::settling;
     due_at_ = now + pause;
   }
-  // Each announcement, of this node or another, resets all frontiers.
+  // Each announcement, of this node or another, resets all frontiers. So does the removal of a
+  // member that the peer has not covered, which may have passed a value to one that it has.
   void forget_if_reset(const stability::Stability& stability) {
-    if (std::exchange(collection_, stability.collection()) == stability.collection()) return;
-    for (auto& covered : std::views::values(covered_by_)) covered.clear();
+    const auto& history = stability.membership_history();
+    const bool has_new_announcement =
+        std::exchange(collection_, stability.collection()) != stability.collection();
+    const auto removed = history.intervals().size() - stability.member_count();
+    const auto newly_removed = removed - std::exchange(removed_, removed);
+    const auto is_removed = [&](core::NodeId id) { return !history.contains(id); };
+    for (auto& covered : std::views::values(covered_by_)) {
+      if (has_new_announcement) covered.clear();
+      if (newly_removed == 0) continue;
+      const auto covered_and_removed = std::erase_if(covered, is_removed);
+      if (covered_and_removed < newly_removed) covered.clear();
+    }
   }
   std::set<core::NodeId> peers_that_cover(const std::vector<core::NodeId>& members) const {
     std::set<core::NodeId> peers;
@@ -114,6 +126,7 @@ class EarlyPurge {
   State state_ = State::idle;
   std::uint64_t roster_hash_ = 0;
   std::uint64_t collection_ = 0;
+  std::size_t removed_ = 0;  // The number of removed ids. A roster keeps them all.
   core::Instant due_at_{};
   std::uint64_t retries_ = 0;
   // Only for linked peers with which a comparison was complete.
