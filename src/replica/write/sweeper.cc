@@ -125,15 +125,19 @@ bool Sweeper::may_await_ttls() const {
   return !storage_.stability.is_current() && !has_fetched_ttls();
 }
 
-// The report waits for all sweeps of a return, so that it takes one line.
+// The first writes are reported immediately, because a restart would lose the count. The rest wait
+// for all sweeps of the return, so that they take one line.
 bool Sweeper::is_report_due() const {
-  return expired_unsent_ > 0 && !may_await_ttls() && !awaits_ttls_ && !is_behind();
+  if (expired_unsent_ == 0) return false;
+  if (!has_reported_) return true;
+  return !may_await_ttls() && !awaits_ttls_ && !is_behind();
 }
 
 // A longer TTL may be on a host that is still absent, or may have been purged. Nothing here tells
 // that from ordinary expiry, so journaling these writes would bury the real conflicts.
 void Sweeper::report_expired_unsent() {
   const auto count = std::exchange(expired_unsent_, 0);
+  has_reported_ = true;
   storage_.notice(
       core::Severity::warning, "expiry",
       fmt::format("{} {} to collections or counters expired while this host was removed, and never "

@@ -149,6 +149,7 @@ class Sweeper {
   std::optional<core::Hlc> ttls_fetched_at_;
   KeyFilter refused_;  // Since the start. A key too many costs only an entry in the journal.
   std::uint64_t expired_unsent_ = 0;  // Removed since the last report.
+  bool has_reported_ = false;
   std::uint64_t stub_bound_ms_ = 0;
   bool has_backlog_ = false;
   std::size_t debt_steps_ = 0;
