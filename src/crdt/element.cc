@@ -11,6 +11,7 @@
 #include "core/byte_reader.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
+#include "crdt/decimal.h"
 #include "crdt/list_position.h"
 #include "crdt/stream.h"
 #include "merkle/hash.h"
@@ -139,6 +140,14 @@ core::Bytes name_of(const core::ElementKey& key, core::BytesView value) {
   const auto long_name = split_value(key, value).long_name;
   if (!long_name.empty()) return core::Bytes{long_name};
   return core::unescape(key.escaped).substr(0, short_name_bytes_max);
+}
+
+bool holds_number(core::BytesView key, const core::Record& record) {
+  if (record.head.tombstone) return false;
+  if (!core::is_element(key)) return Decimal::parse(record.value).has_value();
+  const auto element = core::split_element(key);
+  if (element.kind != core::Kind::field || !element.suffix.empty()) return false;
+  return Decimal::parse(split_value(element, record.value).payload).has_value();
 }
 
 bool is_possible_at(core::BytesView key, const core::RecordHead& head) {

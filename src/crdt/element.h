@@ -68,6 +68,8 @@ struct ElementValue {
 ElementValue split_value(const core::ElementKey& key, core::BytesView value);
 // Returns the field or member name. If the value was omitted, a long name is truncated to 1 KiB.
 core::Bytes name_of(const core::ElementKey& key, core::BytesView value);
+// Whether the record is a string or a field that INCR or HINCRBY could add to.
+bool holds_number(core::BytesView key, const core::Record& record);
 
 // Whether a record of this kind can exist at this encoded key.
 bool is_possible_at(core::BytesView key, const core::RecordHead& head);

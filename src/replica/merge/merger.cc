@@ -11,6 +11,7 @@
 #include "core/guards.h"
 #include "core/key.h"
 #include "core/siblings.h"
+#include "crdt/element.h"
 #include "crdt/generations.h"
 #include "crdt/key_metadata.h"
 #include "crdt/stub.h"
@@ -155,16 +156,25 @@ bool frees_space(const core::RecordHead& winner, std::size_t bytes,
   return winner.expiry_ms != 0 && (before == 0 || winner.expiry_ms < before);
 }
 
-// The winner changes a TTL that has ended here, and is about as small as a tombstone: a TTL record,
-// or a number whose increments expire with it.
+// The winner changes a TTL that has ended here, and is small: a TTL record, or a number. Increments
+// expire with their number while that is stored, and follow their TTL record once it is replaced.
 bool changes_ended_ttl(const ports::KeyedRecord& winner, const ports::ReadResult& stored,
-                       std::uint64_t now_ms) {
+                       const RecordTable& records, std::uint64_t now_ms) {
   const auto& [key, record] = winner;
   if (stored.presence != ports::Presence::found) return false;
   if (!stored.record.head.is_expired(now_ms)) return false;
   if (core::is_ttl_record(key)) return true;
-  return amends(record.head, stored) &&
-         bytes_to_store(record, stored) < crdt::stubbed_value_bytes_min;
+  if (amends(record.head, stored) && bytes_to_store(record, stored) < crdt::stubbed_value_bytes_min)
+    return true;
+  // A key without metadata has no increments.
+  if (!records.metadata_filter().may_have(core::key_for_users(key))) return false;
+  return crdt::holds_number(key, record);
+}
+
+// Such a winner is admitted like a delete. A short one takes no more space than a tombstone.
+PeerChange change_of_ended_ttl(const core::Record& winner, const ports::ReadResult& stored) {
+  const auto bytes = bytes_to_store(winner, stored);
+  return {.bytes = bytes < crdt::stubbed_value_bytes_min ? 0 : bytes, .is_delete = true};
 }
 
 // What carrying out the decision would cost on the disk.
@@ -526,9 +536,9 @@ bool Merger::merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_
 
   const auto now_ms = clock_.hlc().ms();
   // Unsent elements are swept after this repair, so even a full disk must take their new TTL.
-  const bool is_awaited_ttl =
-      sweeper_.awaits_ttls() && decision.wins && changes_ended_ttl(incoming, stored, now_ms);
-  const auto change = is_awaited_ttl ? PeerChange{.is_delete = true}
+  const bool is_awaited_ttl = sweeper_.awaits_ttls() && decision.wins &&
+                              changes_ended_ttl(incoming, stored, records, now_ms);
+  const auto change = is_awaited_ttl ? change_of_ended_ttl(incoming.record, stored)
                                      : change_of(incoming, stored, decision, records, now_ms);
   if (!is_admitted(work, change)) return false;
   // The history must not keep a node out of sync. It pauses, as it does on a disk that is low,

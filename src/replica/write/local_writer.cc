@@ -9,7 +9,6 @@
 #include "core/guards.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
-#include "crdt/decimal.h"
 #include "crdt/element.h"
 #include "crdt/ttl_keys.h"
 #include "merkle/hash.h"
@@ -23,15 +22,6 @@ namespace {
 // The memory of a lost context.
 std::size_t cost_of(const std::pair<const core::Bytes, core::Context>& lost) {
   return sizeof lost + lost.first.size() + lost.second.size() * sizeof(core::Stamp);
-}
-
-// Whether the record is a string or a field that INCR or HINCRBY could add to.
-bool holds_number(core::BytesView key, const core::Record& record) {
-  if (record.head.tombstone) return false;
-  if (!core::is_element(key)) return crdt::Decimal::parse(record.value).has_value();
-  const auto element = core::split_element(key);
-  if (element.kind != core::Kind::field || !element.suffix.empty()) return false;
-  return crdt::Decimal::parse(crdt::split_value(element, record.value).payload).has_value();
 }
 
 // Applying a rescued share skips the increments that it says all members have received.
@@ -118,7 +108,8 @@ void LocalWriter::note_unsent(const RecordTable::Pin& pin, const core::Record& r
   if (before.stamp.origin == storage_.options.id) unsent_.on_replaced(before.stamp.hlc);
   // If the previous value got its TTL from a separate command, this one probably will, too.
   if (before.kind != core::ChangeKind::ttl_change || before.expiry_ms == 0) return;
-  if (!record.head.is_amended() && holds_number(pin.key(), record)) unsent_.expect_ttl(last_stamp_);
+  if (!record.head.is_amended() && crdt::holds_number(pin.key(), record))
+    unsent_.expect_ttl(last_stamp_);
 }
 
 bool LocalWriter::can_withhold(const core::RecordHead& value, std::size_t call_bytes) const {
