@@ -15,6 +15,9 @@
 #include <mutex>
 #include <system_error>
 
+#include "store/durable_files.h"
+#include "store/rocks_options.h"
+
 namespace starling::store {
 namespace {
 
@@ -50,13 +53,13 @@ bool try_create(const fs::path& path) {
   return file >= 0;
 }
 
-// Allocates the bytes in a file that is gone afterwards. Any other error counts as success.
-bool try_allocate(const fs::path& path, std::uint64_t bytes) {
+// Allocates the bytes in a file that is gone afterwards. Returns the error number, or zero.
+int try_allocate(const fs::path& path, std::uint64_t bytes) {
   const int file = create_unlinked(path);
-  if (file < 0) return errno != ENOSPC;
+  if (file < 0) return errno;
   const int failure = ::posix_fallocate(file, 0, static_cast<off_t>(bytes));
   ::close(file);
-  return failure != ENOSPC;
+  return failure;
 }
 
 // Allocates the space before each append, because an append that has failed cannot be repeated.
@@ -72,12 +75,14 @@ class BorrowingFile final : public rocksdb::FSWritableFileOwnerWrapper {
     if (size_ > allocated_) {
       const auto more = rounded_up_to(size_, step_) - allocated_;
       // If that fails for good, so does the append.
-      while (target()->Allocate(allocated_, more, options, context).IsNoSpace()) {
+      while (ballast_.note(target()->Allocate(allocated_, more, options, context))) {
         if (!ballast_.lend(more)) break;
       }
       allocated_ += more;
     }
-    return target()->Append(data, options, context);
+    auto status = target()->Append(data, options, context);
+    ballast_.note(status);  // Some file systems cannot allocate in advance.
+    return status;
   }
   rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
                            const rocksdb::DataVerificationInfo&,
@@ -116,7 +121,7 @@ class BorrowingFileSystem final : public rocksdb::FileSystemWrapper {
     auto status = target()->NewWritableFile(name, options, result, context);
     if (!ballast_.is_beside(name)) return status;
     // On some file systems even an empty file needs space.
-    while (status.IsNoSpace() && ballast_.lend(log_allocation_bytes))
+    while (ballast_.note(status) && ballast_.lend(log_allocation_bytes))
       status = target()->NewWritableFile(name, options, result, context);
     if (!status.ok()) return status;
     const auto step = name.ends_with(".log") ? log_allocation_bytes : disk_block_bytes;
@@ -151,7 +156,17 @@ DiskUse Ballast::measure() const {
   std::error_code error;
   const auto space = fs::space(directory_, error);
   if (error) return {};
-  return {.free_bytes = space.available, .total_bytes = space.capacity};
+  // The file system does not subtract a user's or group's quota, so only an attempt tells whether
+  // the quota still leaves no space.
+  constexpr std::uint64_t trial_bytes = 1024 * 1024;
+  if (is_over_quota_ && try_allocate(trial_in(directory_), trial_bytes) != EDQUOT)
+    is_over_quota_ = false;
+  return {.free_bytes = is_over_quota_ ? 0 : space.available, .total_bytes = space.capacity};
+}
+
+bool Ballast::note(const rocksdb::Status& status) const {
+  if (is_over_quota(status)) is_over_quota_ = true;
+  return is_no_space(status);
 }
 
 bool Ballast::is_out_of_inodes() const {
@@ -173,14 +188,17 @@ bool Ballast::is_out_of_inodes(const struct statvfs& disk) const {
 bool Ballast::has_space_for(std::uint64_t wanted) const {
   if (is_out_of_inodes()) return false;
   const auto trial = trial_in(directory_);
-  bool fits = try_allocate(trial, wanted);
-  while (!fits && lend(std::max(wanted, log_allocation_bytes))) fits = try_allocate(trial, wanted);
+  int failure = try_allocate(trial, wanted);
+  while (is_disk_full(failure) && lend(std::max(wanted, log_allocation_bytes)))
+    failure = try_allocate(trial, wanted);
   regrow();
-  return fits;
+  return !is_disk_full(failure);
 }
 
 std::uint64_t Ballast::full_bytes() const {
-  return std::min(measure().total_bytes / share_of_disk, ballast_bytes_max);
+  std::error_code error;
+  const std::uint64_t disk_bytes = fs::space(directory_, error).capacity;
+  return error ? 0 : std::min(disk_bytes / share_of_disk, ballast_bytes_max);
 }
 
 std::uint64_t Ballast::bytes() const {

@@ -14,6 +14,7 @@ struct statvfs;
 
 namespace rocksdb {
 class Env;
+class Status;
 }
 
 namespace starling::store {
@@ -41,8 +42,10 @@ class Ballast {
   // On the disk that holds `directory`. Creates no file yet.
   explicit Ballast(const std::string& directory);
 
-  // Sets only `free_bytes` and `total_bytes`.
+  // Blocks. Sets only `free_bytes` and `total_bytes`. Nothing is free while a quota is used up.
   DiskUse measure() const;
+  // True if `status` says that space is missing. Tells measure() if the cause is a quota.
+  bool note(const rocksdb::Status& status) const;
   // Blocks. Whether the disk has free space, but too few inodes for the files of a flush or a
   // start. `disk` is what its file system reports.
   bool is_out_of_inodes() const;
@@ -71,6 +74,7 @@ class Ballast {
 
   std::string directory_;
   mutable std::atomic<bool> has_lent_ = false;
+  mutable std::atomic<bool> is_over_quota_ = false;
 };
 
 // Wraps `env` so that the files beside `ballast` borrow from it. Both must outlive the result.

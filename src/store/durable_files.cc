@@ -9,10 +9,11 @@
 
 namespace starling::store {
 
+bool is_disk_full(int error_number) { return error_number == ENOSPC || error_number == EDQUOT; }
+
 std::unexpected<core::Error> file_error(const std::filesystem::path& path,
                                         const std::error_code& error) {
-  const bool is_full = error == std::errc::no_space_on_device;
-  return core::fail(is_full ? core::Errc::no_space : core::Errc::io,
+  return core::fail(is_disk_full(error.value()) ? core::Errc::no_space : core::Errc::io,
                     path.string() + ": " + error.message());
 }
 
@@ -36,7 +37,7 @@ core::Result<void> write_file(const std::filesystem::path& path, const std::stri
   std::ofstream file{path, std::ios::binary};
   file << text;
   file.close();
-  if (!file && errno == ENOSPC) return file_error(path, {ENOSPC, std::generic_category()});
+  if (!file && is_disk_full(errno)) return file_error(path, {errno, std::generic_category()});
   if (!file) return core::fail(core::Errc::io, path.string() + " cannot be written");
   return make_durable(path);
 }

@@ -10,7 +10,9 @@
 
 namespace starling::store {
 
-// An `io` error that names the file.
+// Whether this value of errno means a full disk, or a quota that is used up.
+bool is_disk_full(int error_number);
+// An `io` or `no_space` error that names the file.
 std::unexpected<core::Error> file_error(const std::filesystem::path& path,
                                         const std::error_code& error);
 

@@ -12,9 +12,11 @@
 
 #include <algorithm>
 #include <bit>
+#include <cerrno>
 #include <cstdint>
 #include <limits>
 #include <memory>
+#include <system_error>
 
 #include "core/little_endian.h"
 #include "store/ballast.h"
@@ -312,8 +314,15 @@ std::optional<core::Hlc> end_in(const rocksdb::TableProperties& table) {
 rocksdb::Slice slice(core::BytesView bytes) { return {bytes.data(), bytes.size()}; }
 core::BytesView view(const rocksdb::Slice& bytes) { return {bytes.data(), bytes.size()}; }
 
+// RocksDB has no code for this error.
+bool is_over_quota(const rocksdb::Status& status) {
+  if (!status.IsIOError() && !status.IsIncomplete()) return false;
+  return status.ToString().contains(std::generic_category().message(EDQUOT));
+}
+
 // A write that was waiting for a compaction gets only the text of that compaction's error.
 bool is_no_space(const rocksdb::Status& status) {
+  if (is_over_quota(status)) return true;
   if (!status.IsIncomplete()) return status.IsNoSpace();
   return status.ToString().contains(rocksdb::Status::NoSpace().ToString());
 }

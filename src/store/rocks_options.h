@@ -85,7 +85,9 @@ std::optional<core::Hlc> end_in(const rocksdb::TableProperties& table);
 
 rocksdb::Slice slice(core::BytesView bytes);
 core::BytesView view(const rocksdb::Slice& bytes);
-// Whether the operation has failed because the disk is full.
+// Whether the operation has failed because a disk quota is used up.
+bool is_over_quota(const rocksdb::Status& status);
+// Whether the operation has failed because the disk is full, or a quota is used up.
 bool is_no_space(const rocksdb::Status& status);
 // The only place that converts RocksDB's errors into ours. Callers first handle statuses that are
 // no errors to them (absent, not in memory, refused).

@@ -89,6 +89,7 @@ class NoSpaceListener final : public rocksdb::EventListener {
     // RocksDB takes two errors for fatal, although nothing is lost: that it cannot create the next
     // log, and that a sync has come just after a failed append. It could then never resume. If that
     // append has failed for another reason than a full disk, its own error is still fatal.
+    // An exceeded quota is always fatal to RocksDB, but leaves the same state as a full disk.
     constexpr auto resumable = rocksdb::Status::Severity::kHardError;
     if (is_after_failure(*status)) {
       *status = rocksdb::Status{rocksdb::Status::NoSpace(), resumable};
@@ -563,7 +564,7 @@ core::Result<void> Impl::await_space() {
     const auto status = may_resume() ? resume() : rocksdb::Status::NoSpace();
     if (status.ok()) {
       want->is_there = false;
-    } else if (!status.IsNoSpace()) {
+    } else if (!is_no_space(status)) {
       return failure(status, path);
     } else {
       space_changed.wait_for(lock, space_check_interval);
@@ -952,7 +953,7 @@ core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& o
   rocksdb::DB* db = nullptr;
   auto status = rocksdb::DB::Open(chosen, options.path, wanted, &impl->families, &db);
   // Opening replays the log into new files, which needs space: delete the ballast and try again.
-  if (status.IsNoSpace() && impl->ballast.drop()) {
+  if (is_no_space(status) && impl->ballast.drop()) {
     impl->want->is_there = false;
     status = rocksdb::DB::Open(chosen, options.path, wanted, &impl->families, &db);
   }

@@ -46,7 +46,7 @@ std::unexpected<core::Error> no_space(const std::string& path) {
 }
 
 std::unexpected<core::Error> failure(const std::string& path, const rocksdb::Status& status) {
-  if (status.IsNoSpace()) return no_space(path);
+  if (is_no_space(status)) return no_space(path);
   // Missing files are damage. Other errors of the disk may pass, and nothing must be thrown away.
   if (status.IsIOError() && !status.IsPathNotFound()) {
     return core::fail(core::Errc::io,

@@ -215,7 +215,7 @@ core::Result<void> write_private(const fs::path& path, core::BytesView bytes) {
   constexpr std::size_t overhead_bytes = 16 * 1024;
   const store::Ballast ballast{path.parent_path().string()};
   int failure = write_by_draft(path, bytes);
-  for (int loan = 0; failure == ENOSPC && loan < loans_max; ++loan) {
+  for (int loan = 0; store::is_disk_full(failure) && loan < loans_max; ++loan) {
     if (!ballast.lend(bytes.size() + overhead_bytes)) break;
     failure = write_by_draft(path, bytes);
   }
