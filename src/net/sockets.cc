@@ -33,6 +33,9 @@ std::unexpected<core::Error> cannot_bind(const std::string& where, int error) {
           "it is in use by another process; stop that process or choose another address");
     case EACCES:
       return because("permission denied; choose a port above 1023 or a writable directory");
+    case ENOSPC:  // A Unix socket needs an inode.
+    case EDQUOT:
+      return core::fail(core::Errc::no_space, because(std::strerror(error)).error().detail);
     default:
       return because(std::strerror(error));
   }

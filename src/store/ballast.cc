@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -26,11 +27,26 @@ namespace fs = std::filesystem;
 constexpr std::uint64_t ballast_bytes_max = std::uint64_t{16} * 1024 * 1024;
 constexpr std::uint64_t share_of_disk = 16;     // At most this part of a small disk.
 constexpr std::uint64_t free_space_factor = 4;  // Multiple of its size that must be free.
+// A table for each family, blob files, a log, and RocksDB's own files, with some to spare.
+constexpr std::uint64_t inodes_min = 32;
 
 std::mutex ballast_resizing;  // Several objects may stand for one file.
 
 fs::path file_in(const std::string& directory) { return fs::path{directory} / "ballast"; }
 fs::path trial_in(const std::string& directory) { return fs::path{directory} / "ballast.trial"; }
+// Holds empty files, numbered from 1. The highest is lent first, and comes back last.
+fs::path inodes_in(const std::string& directory) { return fs::path{directory} / "ballast.inodes"; }
+
+// Does nothing if `folder` does not exist.
+void reserve_inodes(const fs::path& folder) {
+  if (::access((folder / std::to_string(inodes_min)).c_str(), F_OK) == 0) return;
+  for (std::uint64_t number = 1; number <= inodes_min; ++number) {
+    const auto path = folder / std::to_string(number);
+    const int file = ::open(path.c_str(), O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (file < 0) return;
+    ::close(file);
+  }
+}
 
 constexpr std::uint64_t disk_block_bytes = 4 * 1024;
 // A log has many small appends, and each allocation is a system call.
@@ -120,8 +136,7 @@ class BorrowingFileSystem final : public rocksdb::FileSystemWrapper {
                                     rocksdb::IODebugContext* context) override {
     auto status = target()->NewWritableFile(name, options, result, context);
     if (!ballast_.is_beside(name)) return status;
-    // On some file systems even an empty file needs space.
-    while (ballast_.note(status) && ballast_.lend(log_allocation_bytes))
+    while (ballast_.note(status) && ballast_.lend_for_new_file())
       status = target()->NewWritableFile(name, options, result, context);
     if (!status.ok()) return status;
     const auto step = name.ends_with(".log") ? log_allocation_bytes : disk_block_bytes;
@@ -175,8 +190,6 @@ bool Ballast::is_out_of_inodes() const {
 }
 
 bool Ballast::is_out_of_inodes(const struct statvfs& disk) const {
-  // A table for each family, blob files, a log, and RocksDB's own files, with some to spare.
-  constexpr std::uint64_t inodes_min = 32;
   constexpr std::uint64_t blocks_min = 256;  // XFS has no inodes because it has no space.
   // Some file systems have no fixed number of inodes.
   if (disk.f_files == 0) return false;
@@ -228,6 +241,8 @@ bool Ballast::grow_to(std::uint64_t size) const {
 
 // If the file system cannot reserve, there is no ballast.
 void Ballast::allocate() const {
+  ::mkdir(inodes_in(directory_).c_str(), 0700);
+  reserve_inodes(inodes_in(directory_));
   if (lent_bytes() > 0) return regrow();
   const std::scoped_lock lock{ballast_resizing};
   const auto full = full_bytes();
@@ -245,7 +260,17 @@ bool Ballast::lend(std::uint64_t wanted) const {
   return size > 0 && !error;
 }
 
+// On some file systems even an empty file needs space, and the error does not say what is missing.
+bool Ballast::lend_for_new_file() const {
+  const bool has_lent_space = lend(log_allocation_bytes);
+  for (auto number = inodes_min; number > 0; --number) {
+    if (::unlink((inodes_in(directory_) / std::to_string(number)).c_str()) == 0) return true;
+  }
+  return has_lent_space;
+}
+
 void Ballast::regrow() const {
+  reserve_inodes(inodes_in(directory_));
   const std::scoped_lock lock{ballast_resizing};
   std::error_code error;
   const auto space = fs::space(directory_, error);

@@ -1,7 +1,8 @@
 #pragma once
 // A file that reserves disk space, so that a write, a flush or startup can complete on a full disk.
 // Another program may consume any space that is freed, so the store borrows only what its next
-// write needs, and returns the space from deleted files to the ballast.
+// write needs, and returns the space from deleted files to the ballast. Empty files reserve inodes
+// in the same way.
 
 #include <atomic>
 #include <cstdint>
@@ -54,13 +55,16 @@ class Ballast {
   // an attempt tells: on an ext4 disk that root has filled, lent space goes to root's reserve.
   bool has_space_for(std::uint64_t bytes) const;
   // Blocks. Creates the file if the disk has several times its size free, or else regrows it.
+  // Also reserves the inodes.
   void allocate() const;
   // Blocks. Frees all its space; false if there was no file. The file is deleted, and so does not
   // regrow, if nothing has borrowed from it: some file systems do not allocate in advance.
   bool drop() const;
   // Blocks. Shrinks the file by up to `bytes`; false if nothing is left.
   bool lend(std::uint64_t bytes) const;
-  // Blocks. Grows a file that has lent space as far as the disk allows.
+  // Blocks. Frees an inode and a little space; false if nothing is left of either.
+  bool lend_for_new_file() const;
+  // Blocks. Takes back lent space and inodes as far as the disk allows.
   void regrow() const;
   // The present size of the file, and the part of its full size that it has lent.
   std::uint64_t bytes() const;
