@@ -230,13 +230,13 @@ bool Ballast::is_beside(const std::string& file) const {
   return file_in(fs::path{file}.parent_path()) == file_in(directory_);
 }
 
-// Reserves blocks; a sparse file would not help.
-bool Ballast::grow_to(std::uint64_t size) const {
+// Reserves blocks; a sparse file would not help. Returns the error number, or zero.
+int Ballast::grow_to(std::uint64_t size) const {
   const int file = ::open(file_in(directory_).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-  if (file < 0) return false;
-  const bool has_grown = ::posix_fallocate(file, 0, static_cast<off_t>(size)) == 0;
+  if (file < 0) return errno;
+  const int failure = ::posix_fallocate(file, 0, static_cast<off_t>(size));
   ::close(file);
-  return has_grown;
+  return failure;
 }
 
 // If the file system cannot reserve, there is no ballast.
@@ -248,7 +248,7 @@ void Ballast::allocate() const {
   const auto full = full_bytes();
   if (bytes() >= full || measure().free_bytes < free_space_factor * full) return;
   std::error_code error;
-  if (!grow_to(full) && !has_lent_) fs::remove(file_in(directory_), error);
+  if (grow_to(full) != 0 && !has_lent_) fs::remove(file_in(directory_), error);
 }
 
 bool Ballast::lend(std::uint64_t wanted) const {
@@ -279,7 +279,11 @@ void Ballast::regrow() const {
   // an attempt tells whether we may use them. If it fails halfway, ext4 keeps the first part.
   for (const std::uint64_t limit : {space.available, space.free}) {
     const auto more = std::min(lent_bytes(), limit);
-    if (more > 0) grow_to(bytes() + more);
+    if (more > 0 && grow_to(bytes() + more) == EDQUOT) is_over_quota_ = true;
+  }
+  // Nothing tells how much a quota leaves.
+  while (is_over_quota_ && lent_bytes() > 0) {
+    if (grow_to(bytes() + std::min(lent_bytes(), log_allocation_bytes)) != 0) break;
   }
 }
 

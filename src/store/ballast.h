@@ -74,7 +74,7 @@ class Ballast {
 
  private:
   std::uint64_t full_bytes() const;
-  bool grow_to(std::uint64_t size) const;
+  int grow_to(std::uint64_t size) const;
 
   std::string directory_;
   mutable std::atomic<bool> has_lent_ = false;

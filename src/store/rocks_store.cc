@@ -834,7 +834,7 @@ core::Result<void> Impl::write_for_history(const Database::Compose& fill, bool i
   if (!status.ok()) return failure(status, path);
   if (is_synced) status = db->SyncWAL();
   // A failed sync is final, even on a full disk.
-  if (!status.ok()) return failure(rocksdb::Status::IOError(status.ToString()), path);
+  if (!status.ok()) return core::fail(core::Errc::io, failure(status, path).error().detail);
   return {};
 }
 

@@ -431,6 +431,14 @@ def exceed_quota(cluster, disk):
     disk.fill()
     b.start()
     wait_until(lambda: not missing_or_down(b, writer.acknowledged), 30, "reads after a restart")
+
+    ballast = disk.folder / "ballast"
+    os.kill(b.pid(), signal.SIGSTOP)
+    os.truncate(ballast, 0)
+    disk.fill()
+    os.truncate(disk.filler, disk.filler.stat().st_size - (2 << 20))
+    os.kill(b.pid(), signal.SIGCONT)
+    wait_until(lambda: ballast.stat().st_size, 10, "the ballast takes back a part of its space")
     disk.free()
     wait_until(lambda: writer.write() is None, 30, "a write within the quota")
     cluster.wait_linked().wait_equal()
