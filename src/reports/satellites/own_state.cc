@@ -281,8 +281,8 @@ UploadTrouble trouble_of(satellite::UploadStatus::Problem problem) {
     case unfit:
       return {unfit_cause,
               "starling status names the key. On a member, run starling satellites remove NAME, "
-              "then rename, correct or delete the key, and run starling satellites invite SCOPE "
-              "--name NAME; then run starling join --keep-data INVITATION here",
+              "then rename, correct or delete all such keys, and run starling satellites invite "
+              "SCOPE --name NAME; then run starling join --keep-data INVITATION here",
               true};
     case member_lags:
       return {"the write prefixes cannot be downloaded, because another member may have newer keys",
