@@ -55,6 +55,10 @@ inline constexpr Condition depends_on_stuck = 2048;
 // With any of these, a member may not pass on the writes of others.
 inline constexpr Condition cannot_forward = disk_low | disk_full | clock_off | frozen;
 }
+// Whether the member may be unable to store what it is missing.
+inline bool is_behind_and_low(Condition reported) {
+  return (reported & condition::behind) != 0 && (reported & condition::disk_low) != 0;
+}
 
 // The role of a member in a hub-and-spoke network: see node/overlay/dial_tests.h.
 enum class Role : std::uint8_t {

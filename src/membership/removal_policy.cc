@@ -29,8 +29,7 @@ bool would_purge_help(const RemovalFacts& facts, Condition reported) {
 
 // After removals that did not help, a member may take very long to report that it is stuck again.
 bool may_be_stuck(Condition reported) {
-  return has_flags(reported, condition::cannot_catch_up) ||
-         has_flags(reported, condition::behind | condition::disk_low);
+  return has_flags(reported, condition::cannot_catch_up) || is_behind_and_low(reported);
 }
 
 }

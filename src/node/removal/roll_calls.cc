@@ -180,8 +180,7 @@ bool RollCalls::depends_on_stuck() const {
 bool RollCalls::is_any_uncovered() const {
   return std::ranges::any_of(std::views::keys(joining_.roster().contacts()), [this](auto id) {
     // Nobody can cover such members, so they would keep each other from being removed.
-    constexpr auto stuck = membership::condition::behind | membership::condition::disk_low;
-    if (id == self_ || (condition_of(id) & stuck) == stuck) return false;
+    if (id == self_ || membership::is_behind_and_low(condition_of(id))) return false;
     return shared_.replica.storage.stability.frontier_of(id) == core::Cut{};
   });
 }

@@ -147,10 +147,9 @@ EarlyPurge::Awaited Sessions::awaited_by_early_purge(const membership::Membershi
 
   // Nobody can cover another host that is behind and full, but it accepts no unseen writes either.
   const auto is_exempt = [&](core::NodeId id) {
-    constexpr auto stuck = membership::condition::behind | membership::condition::disk_low;
     const auto* const member = members.members().find(id);
     if (member == nullptr || member->state != membership::MemberState::alive) return false;
-    if ((member->condition & stuck) != stuck) return false;
+    if (!membership::is_behind_and_low(member->condition)) return false;
     const auto stored = storage_.records.stored_writes().newest(id);
     return !stability::may_bring_deleted_value(*history.find(id), stored, horizon);
   };
