@@ -306,8 +306,9 @@ def regrow_ballast(cluster, disk):
         disk.fill()
         wait_until(lambda: b.metrics()["starling_disk_full"], 10, "a full disk")
         size = ballast.stat().st_size
-        os.truncate(ballast, size - (2 << 20))
-        wait_until(lambda: ballast.stat().st_size > size - (1 << 20), 10, "the ballast has regrown")
+        os.truncate(ballast, 0)
+        # A new log may take 1 MiB first, and keeps it.
+        wait_until(lambda: ballast.stat().st_size > size // 2, 10, "the ballast has regrown")
 
 
 def restart_as_nobody(node):
