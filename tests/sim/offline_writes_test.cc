@@ -316,6 +316,7 @@ TEST_CASE_FIXTURE(Shop, "KI-563: expired offline writes are logged despite a res
   fleet.run_for(65min);  // The members cannot know a later hash, so its sweep awaits no repair.
   hset(shop, "b", "added");
   expire(shop, 1min);
+  fleet.write(office, 1);  // Otherwise the sweep makes the roots equal, and no repair is needed.
   stay_away();
 
   fleet.alter_frame = [](std::size_t, node::Frame& frame) {
