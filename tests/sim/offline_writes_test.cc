@@ -105,6 +105,14 @@ struct Shop {
     fleet.host(shop).set_disk_size(fleet.host(shop).bytes_used() + bytes);
     fleet.run_for(5s);
   }
+  // Every host says that it is busy, until `fleet.alter_frame` is cleared.
+  void refuse_repairs() {
+    fleet.alter_frame = [](std::size_t, node::Frame& frame) {
+      auto* const message = std::get_if<reconcile::Message>(&frame.body);
+      if (auto* const reply = std::get_if<reconcile::ProbeReply>(message))
+        reply->verdict = reconcile::Verdict::busy;
+    };
+  }
   void begin_return() {
     const auto former = fleet.host(shop).id();
     fleet.split(0);
@@ -259,11 +267,7 @@ TEST_CASE_FIXTURE(Shop, "a field is marked although its offline TTL has been ren
   stay_away();
 
   // Only rumours flow at first, so the field is judged after the renewals.
-  fleet.alter_frame = [](std::size_t, node::Frame& frame) {
-    auto* const message = std::get_if<reconcile::Message>(&frame.body);
-    if (auto* const reply = std::get_if<reconcile::ProbeReply>(message))
-      reply->verdict = reconcile::Verdict::busy;
-  };
+  refuse_repairs();
   begin_return();
   fleet.run_for(20s);
   expire(shop, 2h);
@@ -319,11 +323,7 @@ TEST_CASE_FIXTURE(Shop, "KI-563: expired offline writes are logged despite a res
   fleet.write(office, 1);  // Otherwise the sweep makes the roots equal, and no repair is needed.
   stay_away();
 
-  fleet.alter_frame = [](std::size_t, node::Frame& frame) {
-    auto* const message = std::get_if<reconcile::Message>(&frame.body);
-    if (auto* const reply = std::get_if<reconcile::ProbeReply>(message))
-      reply->verdict = reconcile::Verdict::busy;
-  };
+  refuse_repairs();
   begin_return();
   fleet.run_for(1min);
   REQUIRE_FALSE(fleet.host(shop).status()->is_current);
@@ -406,11 +406,7 @@ TEST_CASE_FIXTURE(Counter, "increments that expired offline add to a recent over
   if (is_full) leave_free_space(40'000);
 
   // The overwrite precedes the first repair. The shop is a member again, so nothing is purged.
-  fleet.alter_frame = [](std::size_t, node::Frame& frame) {
-    auto* const message = std::get_if<reconcile::Message>(&frame.body);
-    if (auto* const reply = std::get_if<reconcile::ProbeReply>(message))
-      reply->verdict = reconcile::Verdict::busy;
-  };
+  refuse_repairs();
   begin_return();
   fleet.run_for(20s);
   assign(office, "70");
