@@ -98,8 +98,8 @@ class EarlyPurge {
     state_ = State::settling;
     due_at_ = now + pause;
   }
-  // Each announcement, of this node or another, resets all frontiers. So does the removal of a
-  // member that the peer has not covered, which may have passed a value to one that it has.
+  // Any node's announcement resets all frontiers. A peer's frontiers are also reset when a member
+  // that it has not covered is removed, because that member may have passed a value to another.
   void forget_if_reset(const stability::Stability& stability) {
     const auto& history = stability.membership_history();
     const bool has_new_announcement =

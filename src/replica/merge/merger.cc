@@ -156,8 +156,8 @@ bool frees_space(const core::RecordHead& winner, std::size_t bytes,
   return winner.expiry_ms != 0 && (before == 0 || winner.expiry_ms < before);
 }
 
-// The winner changes a TTL that has ended here, and is small: a TTL record, or a number. Increments
-// expire with their number while that is stored, and follow their TTL record once it is replaced.
+// Whether the winner is a small record that can extend a TTL which has ended here: a TTL record, a
+// short amendment, or a counter's number, because increments expire with the number they add to.
 bool changes_ended_ttl(const ports::KeyedRecord& winner, const ports::ReadResult& stored,
                        const RecordTable& records, std::uint64_t now_ms) {
   const auto& [key, record] = winner;
