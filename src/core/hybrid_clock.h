@@ -25,6 +25,10 @@ class HybridClock {
   // Moves node time forward to a peer's timestamp. `now` must not precede the moment at which the
   // peer read its clock; otherwise two nodes would keep pushing each other ahead.
   void follow(Hlc theirs, Instant now);
+  // Lets a peer catch up that is behind, but also ahead of the date, and so runs no faster than
+  // this clock. Until then, node time advances at a quarter of the peer's speed.
+  void wait_for(Hlc theirs, Instant now);
+  void stop_waiting(Instant now);
 
   // Never decreases.
   Hlc timestamp() const { return timestamp_; }
@@ -40,10 +44,13 @@ class HybridClock {
   struct Anchor {
     std::uint64_t ms;
     Instant at;
+
+    Hlc slowed(std::int64_t slowdown, Instant now) const;
   };
 
   Hlc timestamp_;
-  std::optional<Anchor> anchor_;  // Where the date or a peer last set node time.
+  std::optional<Anchor> anchor_;  // Where the date or a peer last set node time, or that peer was.
+  std::optional<Anchor> waiting_from_;  // Where the last wait for a peer began.
 };
 
 }

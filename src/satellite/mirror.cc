@@ -8,7 +8,6 @@
 #include "core/assert.h"
 #include "core/guards.h"
 #include "satellite/limits.h"
-#include "stability/limits.h"
 
 namespace starling::satellite {
 namespace {
@@ -91,7 +90,6 @@ void Mirror::on_reply(LinkId id, Reply reply) {
   if (reply.watermarks) link.watermarks = reply.watermarks;
   if (!link.watermarks) return drop_link(LinkProblem::protocol);
   callbacks_.on_time(reply.hlc, *link.watermarks);
-  storage_.upstream_time = reply.hlc;
   reported_.clock_ahead_ms = clock_.hlc().signed_ms() - reply.hlc.signed_ms();
   if (const auto problem = on_watermarks(link, *link.watermarks); problem != LinkProblem::none)
     return drop_link(problem);
@@ -208,10 +206,8 @@ void Mirror::on_loaded_changed() {
 // Keys with a TTL are then missing here, although their records are not.
 bool Mirror::is_clock_ahead() const {
   if (!link_) return false;
-  // A reply that was delayed also looks early, so only a lead is certain from the first minute.
-  using stability::limits::clock_in_step_ms;
-  const bool has_lead = clock_.node_time().lead_ms() > clock_in_step_ms;
-  return reported_.clock_ahead_ms > (has_lead ? clock_in_step_ms : core::limits::clock_near_ms);
+  // A delayed reply also looks early, so without a lead only a large distance is certain.
+  return clock_.members_time_if_apart() || reported_.clock_ahead_ms > core::limits::clock_near_ms;
 }
 
 // ---- a turn -------------------------------------------------------------------------------------

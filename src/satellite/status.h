@@ -60,7 +60,7 @@ enum class Shortfall : std::uint8_t {
   // Keys were deleted while the satellite was away, but a member has joined since, and the upstream
   // cannot confirm the deletes until it has compared its data with all members.
   unconfirmed_deletes,
-  clock_ahead,  // Of the upstream's, by over a minute. Keys expire early.
+  clock_ahead,  // Of the upstream's. Keys expire early.
 };
 
 struct MirrorStatus {

@@ -7,7 +7,6 @@
 #include "core/siblings.h"
 #include "crdt/element.h"
 #include "node/calls/key_listings.h"
-#include "stability/limits.h"
 
 namespace starling::node {
 namespace {
@@ -31,13 +30,6 @@ KeyState state_with_siblings(replica::Collection& collection) {
 
 }
 
-// The members may have a lead of their own, so the date is only a lower bound for their time.
-std::optional<std::uint64_t> CallAccess::members_time_if_apart(stability::NodeTime ours) const {
-  const auto members_ms = std::max(ours.date_ms, storage_.upstream_time.signed_ms());
-  if (ours.ms - members_ms <= stability::limits::clock_in_step_ms) return std::nullopt;
-  return static_cast<std::uint64_t>(members_ms);
-}
-
 void CallAccess::begin(const LocalCall& call, const AttemptTerms& terms) {
   call_ = &call;
   terms_ = terms;
@@ -47,7 +39,7 @@ void CallAccess::begin(const LocalCall& call, const AttemptTerms& terms) {
   added_.clear();
   added_bytes_ = 0;
   made_.reset();
-  if (storage_.options.is_satellite) members_ms_ = members_time_if_apart(node_time());
+  if (storage_.options.is_satellite) members_ms_ = clock_.members_time_if_apart();
   if (split_call_.is_idle()) return;
   for (const auto& key : call.keys) check_lock(key);
 }

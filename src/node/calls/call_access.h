@@ -30,9 +30,10 @@ struct AttemptTerms {
 
 class CallAccess final : public RecordAccess {
  public:
-  CallAccess(replica::Replica& replica, const SplitCall& split_call,
+  CallAccess(replica::Replica& replica, const replica::Clock& clock, const SplitCall& split_call,
              SyncReplication& sync_replication, PopGrace& pop_grace)
       : replica_{replica},
+        clock_{clock},
         storage_{replica.storage},
         transaction_{replica.transaction},
         split_call_{split_call},
@@ -57,9 +58,7 @@ class CallAccess final : public RecordAccess {
 
   void on_rules_changed() { ++rule_changes_; }
 
-  // These two are for satellites, and need no running attempt.
-  // The time that the members have reached; none, unless `ours` is too far ahead of it.
-  std::optional<std::uint64_t> members_time_if_apart(stability::NodeTime ours) const;
+  // For satellites. It needs no running attempt.
   bool is_mirrored(core::BytesView key) const;
 
   bool add_key(core::BytesView key) override;
@@ -124,6 +123,7 @@ class CallAccess final : public RecordAccess {
   void replace(core::BytesView key, core::Record&& base);
 
   replica::Replica& replica_;
+  const replica::Clock& clock_;
   replica::Storage& storage_;
   replica::Transaction& transaction_;
   const SplitCall& split_call_;
@@ -131,7 +131,7 @@ class CallAccess final : public RecordAccess {
   PopGrace& pop_grace_;
   const LocalCall* call_ = nullptr;
   AttemptTerms terms_;
-  std::optional<std::uint64_t> members_ms_;  // On a satellite: see members_time_if_apart().
+  std::optional<std::uint64_t> members_ms_;  // On a satellite: Clock::members_time_if_apart().
   core::Duration time_{};
   std::uint64_t rule_changes_ = 0;
   bool keeps_answer_ = false;

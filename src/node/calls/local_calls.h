@@ -31,7 +31,7 @@ class LocalCalls {
       : shared_{shared},
         sync_replication_{sync_replication},
         split_call_{storage_, clock_, persisted},
-        access_{replica_, split_call_, sync_replication, pop_grace_} {}
+        access_{replica_, clock_, split_call_, sync_replication, pop_grace_} {}
 
   // See Node::run.
   std::optional<Ran> run(LocalCall& call);

@@ -62,7 +62,7 @@ LocalCalls::Scan LocalCalls::next_part(LocalScan call) const {
 
 std::optional<std::uint64_t> LocalCalls::members_time_for(core::BytesView key) const {
   if (!storage_.options.is_satellite) return std::nullopt;
-  const auto members_ms = access_.members_time_if_apart(clock_.node_time());
+  const auto members_ms = clock_.members_time_if_apart();
   if (!members_ms || !access_.is_mirrored(key)) return std::nullopt;
   return members_ms;
 }

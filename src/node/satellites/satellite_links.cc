@@ -56,6 +56,8 @@ satellite::Mirror::Callbacks SatelliteLinks::mirror_callbacks() {
                                        .epoch_ms = std::max<std::uint64_t>(watermarks.epoch_ms, 1),
                                        .has_date = true,
                                        .has_source = watermarks.vouched_ms != 0});
+                shared_.clock.on_upstream_time(
+                    timestamp, std::cmp_greater(watermarks.lead_ms, core::limits::clock_close_ms));
               },
           .on_dropped = [this](const core::Bytes& key) { shared_.key_changes.on_dropped(key); },
           .on_polled = [this](std::uint16_t overwritten) { uploader_->on_polled(overwritten); },
@@ -88,6 +90,7 @@ std::optional<satellite::Declined::Reason> SatelliteLinks::refusal() const {
 
 void SatelliteLinks::on_link_up(SatelliteLinkUp event) {
   if (mirror_) {
+    shared_.clock.on_upstream_link();
     mirror_->on_link_up(event.link, event.scope, event.process);
     if (mirror_->has_link(event.link)) uploader_->on_link_up(event);
   } else {

@@ -104,6 +104,28 @@ core::Hlc Clock::probable_time() const {
   return std::max(certain_time(), core::hlc_of({node_time().ms - core::limits::clock_lead_ms_max}));
 }
 
+void Clock::on_upstream_time(core::Hlc theirs, bool has_lead) {
+  if (std::exchange(is_upstream_new_, false) || theirs.signed_ms() > upstream_ms()) {
+    upstream_time_ = theirs;
+    upstream_heard_at_ = now_.instant;
+  }
+  if (!has_lead) return hybrid_.stop_waiting(now_.instant);
+  if (hlc().signed_ms() > upstream_ms())
+    hybrid_.wait_for(core::hlc_of({upstream_ms()}), now_.instant);
+}
+
+std::int64_t Clock::upstream_ms() const {
+  const auto slowed = (now_.instant - upstream_heard_at_) / core::limits::clock_lead_slowdown;
+  return upstream_time_.signed_ms() + slowed / 1ms;
+}
+
+// The members may have a lead of their own, so the date is only a lower bound for their time.
+std::optional<std::uint64_t> Clock::members_time_if_apart() const {
+  const auto members_ms = std::max(date().ms, upstream_ms());
+  if (hlc().signed_ms() - members_ms <= core::limits::clock_close_ms) return std::nullopt;
+  return static_cast<std::uint64_t>(members_ms);
+}
+
 core::Hlc Clock::certain_time() const {
   if (is_confirmed_ || !needs_confirmation_) return hlc();
   const auto running = now_.instant - confirmed_instant_.value_or(started_at_);

@@ -102,9 +102,20 @@ class Clock {
   // months.
   core::Hlc probable_time() const;
 
+  // ---- on a satellite ---------------------------------------------------------------------------
+  // The next reply may come from another member, or from one that has been off.
+  void on_upstream_link() { is_upstream_new_ = true; }
+  // Takes the timestamp of a reply. No member follows a satellite, so one that has got ahead of an
+  // upstream with a lead has to wait for it.
+  void on_upstream_time(core::Hlc theirs, bool has_lead);
+  // The least time that the members should have reached, if node time is clearly ahead of that.
+  std::optional<std::uint64_t> members_time_if_apart() const;
+
  private:
   // `expected` is what the clock would read without a jump.
   void follow_date(stability::NodeTime expected);
+  // The least time that the upstream has reached, if it has kept running.
+  std::int64_t upstream_ms() const;
 
   stability::DateTracker tracker_;
   core::HybridClock hybrid_;
@@ -118,6 +129,9 @@ class Clock {
   std::optional<core::Instant> confirmed_instant_;  // Of the last confirm() in this process.
   std::optional<core::Hlc> first_timestamp_;
   std::optional<core::Hlc> first_stamp_;
+  core::Hlc upstream_time_{};  // Of the reply that was delayed least.
+  core::Instant upstream_heard_at_{};
+  bool is_upstream_new_ = true;
   bool has_gone_back_ = false;
   bool has_unsaved_date_ = false;
   bool is_confirmed_ = false;

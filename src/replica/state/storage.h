@@ -178,8 +178,6 @@ class Storage {
   // On a satellite: its own keys, and up to where LocalPurger removes their dead records.
   OwnKeys own_keys;
   core::Hlc local_horizon{};
-  // On a satellite: its upstream's time at the last reply of this process.
-  core::Hlc upstream_time{};
 
  private:
   void fetch(std::vector<core::Bytes> keys, ports::Want want);

@@ -26,6 +26,16 @@ TEST_CASE("node time follows the date forward, and waits for it at a quarter of 
   CHECK(clock.timestamp() == noon_plus(81min));
 }
 
+TEST_CASE("node time lets a peer with a smaller lead catch up, and then keeps in step with it") {
+  HybridClock clock{{}};
+  clock.advance(noon_plus(1h + 30s), Instant{});
+  clock.wait_for(noon_plus(1h), Instant{});
+  clock.advance(noon_plus(80s), Instant{80s});
+  CHECK(clock.timestamp() == noon_plus(1h + 35s));
+  clock.advance(noon_plus(200s), Instant{200s});
+  CHECK(clock.timestamp() == noon_plus(1h + 50s));
+}
+
 TEST_CASE("a peer's reading moves node time, and a stamp does not") {
   HybridClock clock{{}};
   clock.advance(noon_plus(0s), Instant{});

@@ -1067,6 +1067,46 @@ TEST_CASE_FIXTURE(Fleet, "a satellite with a lead refuses the mirrored keys that
   CHECK(members_of(shop, "p:set") == "");
 }
 
+TEST_CASE_FIXTURE(Fleet, "a satellite that shares its upstream's lead keeps in step with it") {
+  const auto key = core::encode_key("p:code");
+  const auto set_code = [&] {
+    a.call({key}, true, [&](RecordAccess& records) {
+      records.put(key, "v", static_cast<std::uint64_t>(records.node_time().after(20'000)));
+      return "OK";
+    });
+    wait(2s);
+  };
+  const auto move_offices = [this](core::Duration step) {
+    for (auto* const office : {&a, &b}) office->now.wall.ms += core::ms_of(step);
+  };
+  restart(shop, options_of_satellite(), shop.store);
+  move_offices(1h);
+  wait(2min);
+  a.set("p:1", "v");
+  catch_up_with(a);
+  // The shop hears of the correction late, so it gets further ahead than the offices.
+  disconnect();
+  move_offices(-1h);
+  for (auto* const office : {&a, &b}) office->deliver(WallClockChecked{.is_synchronised = true});
+  wait(30s);
+  connect(a);
+  wait(30s);
+  REQUIRE(status().clock_ahead_ms > 10'000);
+  set_code();
+  CHECK(answer(shop.get("p:code")).starts_with("refused"));
+  CHECK(status().shortfall == satellite::Shortfall::clock_ahead);
+
+  wait(4min);
+  set_code();
+  CHECK(answer(shop.get("p:code")) == "v");
+  CHECK(status().state == State::in_sync);
+
+  // Offline, it expects the upstream's time to go on.
+  disconnect();
+  wait(10min, 1s);
+  CHECK(answer(shop.get("p:code")) == "(none)");
+}
+
 TEST_CASE_FIXTURE(Fleet, "AWAIT waits for the first download, and then for one poll at most") {
   const auto is_complete = [this] {
     shop.deliver(LocalAwait{shop.make_reply_to(++shop.tickets), core::range_of_prefix("p:")});
