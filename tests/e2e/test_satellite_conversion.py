@@ -3,6 +3,7 @@ import contextlib
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -223,6 +224,24 @@ with Cluster(count=3) as cluster:
         equal((done.returncode, done.stdout), (2, ""))
         contains(done.stderr, "stock:s19:list", "stock:s19:stream", "stock:s19:hash", "--yes")
         office.satellite_invitation("shops", "--name", "s19", "--yes")
+
+    with checks.case("a scope gains no write prefix with keys that an admitted satellite cannot hold"):
+        for key in ("log:s18:list", "log:s180:list", "log:s18.list"):
+            office.redis("RPUSH", key, "x")
+        office.redis("SET", "log:s18:last", 1)
+        change = ("satellites", "scopes", "set", "shops", "--read", "price:", "--local-db", 1, "--upstream", office.peer_address,
+                  "--write", "stock:{name}:", "--write", "log:{name}:", "--yes")
+        done = office.cli(*change)
+        equal((done.returncode, done.stdout), (2, ""))
+        assert "log:" not in office.cli("satellites", "scopes", check=True).stdout
+        advice = re.search(r"--db 0 redis rename \S+ NEW-KEY", done.stderr)[0]
+        office.cli(*shlex.split(advice.replace("NEW-KEY", "old:list")), check=True)
+        warning = office.cli(*change, check=True).stderr
+        equal(re.findall(r"log:s[\w:.]+", warning), ["log:s180:list"])
+        wait_until(lambda: shop.cli("get", "log:s18:last").stdout.strip() == "1", 60, "the download")
+
+    with checks.case("a shared invitation warns about such keys"):
+        contains(office.cli("satellites", "invite", "shops", check=True).stderr, "stock:s19:hash", "log:s180:list")
 
 with Cluster(count=2) as cluster:
     checks.nodes = office, shop = cluster.nodes

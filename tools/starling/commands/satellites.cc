@@ -88,6 +88,118 @@ std::string some_names(SatelliteWords names) {
   return escaped(text::join(names)) + " and " + grouped(more) + " more";
 }
 
+// ---- keys that a satellite cannot hold ----------------------------------------------------------
+
+using ScanDeadline = std::chrono::steady_clock::time_point;
+
+constexpr std::string_view name_placeholder = "{name}";
+// A search that can only lead to a warning must not hold up the command on a large database.
+constexpr std::chrono::seconds warning_scan_max{5};
+
+std::string prefix_for_name(std::string prefix, const std::string& name) {
+  for (auto at = prefix.find(name_placeholder); at != std::string::npos;
+       at = prefix.find(name_placeholder, at + name.size())) {
+    prefix.replace(at, name_placeholder.size(), name);
+  }
+  return prefix;
+}
+
+// The name of the satellite that would own `key` under this write prefix; empty: there is none.
+std::string owner_under(const std::string& prefix, const std::string& key) {
+  const auto at = prefix.find(name_placeholder);
+  if (at >= key.size()) return "";
+  const auto end = key.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-", at);
+  const auto name = key.substr(at, end - at);
+  return key.starts_with(prefix_for_name(prefix, name)) ? name : "";
+}
+
+// Adds the lists, the streams, and the hashes with field TTLs under this prefix to `found`. A
+// "{name}" in it stands for any name, so the number of scans does not grow with the satellites.
+Outcome<void> find_unsupported_keys(Client& client, const std::string& prefix,
+                                    ScanDeadline deadline, std::set<std::string>& found) {
+  const auto head = prefix.substr(0, prefix.find(name_placeholder));
+  const auto is_under = [&](const std::string& key) {
+    return head == prefix || !owner_under(prefix, key).empty();
+  };
+  const auto check_time = [&]() -> Outcome<void> {
+    if (std::chrono::steady_clock::now() > deadline) return failure("the scan has timed out");
+    return {};
+  };
+  const auto add_all = [&](std::vector<std::string> keys) -> Outcome<void> {
+    for (const auto& key : keys) {
+      if (is_under(key)) found.insert(key);
+    }
+    return check_time();
+  };
+  STARLING_TRY(scan_keys(client, head, add_all, &list_type));
+  STARLING_TRY(scan_keys(client, head, add_all, &stream_type));
+
+  const auto on_part = [&](KeyPart part) -> Outcome<void> {
+    const auto has_ttl = [](const Element& field) { return field.ttl.has_value(); };
+    if (std::ranges::any_of(part.elements, has_ttl)) found.insert(part.key);
+    return check_time();
+  };
+  const auto on_miss = [](const std::string&, const std::string&) -> Outcome<void> { return {}; };
+  ElementReader reader{client, TtlForm::absolute};
+  const auto read_hashes = [&](std::vector<std::string> keys) -> Outcome<void> {
+    for (const auto some : keys | std::views::chunk(hashes_per_read)) {
+      std::vector<KeyPart> hashes;
+      for (const auto& key : some) {
+        if (is_under(key)) hashes.push_back({key, &hash_type});
+      }
+      if (hashes.empty()) continue;
+      STARLING_TRY(reader.read(std::move(hashes), {on_part, on_miss}));
+    }
+    return check_time();
+  };
+  return scan_keys(client, head, read_hashes, &hash_type);
+}
+
+std::string unsupported_text(SatelliteWords keys) {
+  return "satellite cannot hold lists, streams or field TTLs under its write prefixes: " +
+         some_names(std::move(keys));
+}
+
+void warn_of_unsupported(const std::set<std::string>& keys, Output& output) {
+  if (keys.empty()) return;
+  output.note(fmt::format(
+      "A {}\nRename or delete these keys before their satellite is admitted. Otherwise it cannot "
+      "download its prefix, and you must remove it again to change them.",
+      unsupported_text(SatelliteWords(keys.begin(), keys.end()))));
+}
+
+// A write prefix cannot be taken away, and clients of members cannot change the keys under that of
+// an admitted satellite. So such keys are an error, and those of other names get a warning.
+Outcome<void> check_new_write_prefixes(const api::ListedScope& before, const SatelliteWords& after,
+                                       Context context) {
+  std::set<std::string> found;
+  for (const auto& prefix : after) {
+    const auto is_same = [&](const api::ScopePrefix& old) {
+      return old.prefix.value_or("") == prefix;
+    };
+    if (std::ranges::any_of(before.write, is_same)) continue;
+    if (!prefix.contains(name_placeholder)) continue;  // The node refuses it.
+    auto client = STARLING_TRY(Client::connect(context.access));
+    STARLING_TRY(find_unsupported_keys(client, prefix, ScanDeadline::max(), found));
+    const auto all =
+        STARLING_TRY(call<api::SatelliteList>(client, satellites_request({"LIST", before.name})));
+    SatelliteWords blocking;
+    for (const auto& key : found) {
+      const auto name = owner_under(prefix, key);
+      const auto owner = std::ranges::find(all.satellites, name, &api::ListedSatellite::name);
+      if (owner == all.satellites.end() || owner->state == api::Presence::removed) continue;
+      blocking.push_back(key);
+    }
+    if (blocking.empty()) continue;
+    return failure(
+        fmt::format("the scope was not changed, because a {}", unsupported_text(blocking)),
+        fmt::format("starling --db {} redis rename {} NEW-KEY   (or copy and delete each key)",
+                    context.access.database.value_or(0), shell_word(blocking.front())));
+  }
+  warn_of_unsupported(found, context.output);
+  return {};
+}
+
 // ---- scopes -------------------------------------------------------------------------------------
 
 std::string quoted_prefix(std::string_view prefix) { return "'" + escaped(prefix) + "'"; }
@@ -195,6 +307,10 @@ Outcome<Exit> set_scope(const SetScope& command, Context context) {
       STARLING_TRY(call<api::ScopeList>(context.access, satellites_request({"SCOPES"})));
   const auto before = std::ranges::find(list.scopes, command.name, &api::ListedScope::name);
   const bool is_used = before != list.scopes.end() && before->satellites > 0;
+  // A new scope has neither satellites nor invitations yet.
+  if (before != list.scopes.end()) {
+    STARLING_TRY(check_new_write_prefixes(*before, command.write, context));
+  }
   if (const auto lost = is_used ? lost_prefixes(*before, database, command.read) : "";
       !lost.empty()) {
     const auto effect = fmt::format("{} will delete all keys under {}.",
@@ -228,70 +344,33 @@ Outcome<Exit> list_satellite_invitations(Context context) {
   return Exit::yes;
 }
 
-std::string prefix_for_name(std::string prefix, const std::string& name) {
-  constexpr std::string_view placeholder = "{name}";
-  for (auto at = prefix.find(placeholder); at != std::string::npos;
-       at = prefix.find(placeholder, at + name.size())) {
-    prefix.replace(at, placeholder.size(), name);
-  }
-  return prefix;
-}
-
-// Adds the lists, the streams, and the hashes with field TTLs under this prefix to `found`.
-Outcome<void> find_unsupported_keys(Client& client, const std::string& prefix,
-                                    std::set<std::string>& found) {
-  const auto add_all = [&](std::vector<std::string> keys) -> Outcome<void> {
-    found.insert(keys.begin(), keys.end());
-    return {};
-  };
-  STARLING_TRY(scan_keys(client, prefix, add_all, &list_type));
-  STARLING_TRY(scan_keys(client, prefix, add_all, &stream_type));
-
-  const auto on_part = [&](KeyPart part) -> Outcome<void> {
-    const auto has_ttl = [](const Element& field) { return field.ttl.has_value(); };
-    if (std::ranges::any_of(part.elements, has_ttl)) found.insert(part.key);
-    return {};
-  };
-  const auto on_miss = [](const std::string&, const std::string&) -> Outcome<void> { return {}; };
-  ElementReader reader{client, TtlForm::absolute};
-  const auto read_hashes = [&](std::vector<std::string> keys) -> Outcome<void> {
-    for (const auto some : keys | std::views::chunk(hashes_per_read)) {
-      std::vector<KeyPart> hashes;
-      for (const auto& key : some) hashes.push_back({key, &hash_type});
-      STARLING_TRY(reader.read(std::move(hashes), {on_part, on_miss}));
-    }
-    return {};
-  };
-  return scan_keys(client, prefix, read_hashes, &hash_type);
-}
-
-// The keys under the write prefixes of the invited name that a satellite cannot hold as they are.
-Outcome<SatelliteWords> unsupported_keys(const InviteSatellite& command, Access access) {
+// Searches the write prefixes of the invited name, or of any name if the invitation is shared.
+Outcome<void> find_invited_keys(const InviteSatellite& command, Access access,
+                                std::set<std::string>& found) {
   const auto list = STARLING_TRY(call<api::ScopeList>(access, satellites_request({"SCOPES"})));
-  std::set<std::string> found;
+  auto deadline = ScanDeadline::max();
+  if (!command.name) deadline = std::chrono::steady_clock::now() + warning_scan_max;
   for (const auto& scope : list.scopes) {
     if (scope.name != command.scope || scope.write.empty()) continue;
     access.database = scope.db;
     auto client = STARLING_TRY(Client::connect(access));
     for (const auto& one : scope.write) {
-      const auto prefix = prefix_for_name(one.prefix.value_or(""), *command.name);
-      STARLING_TRY(find_unsupported_keys(client, prefix, found));
+      std::string prefix = one.prefix.value_or("");
+      if (command.name) prefix = prefix_for_name(prefix, *command.name);
+      STARLING_TRY(find_unsupported_keys(client, prefix, deadline, found));
     }
   }
-  return SatelliteWords(found.begin(), found.end());
+  return {};
 }
 
 // Once the host is admitted, clients of members can no longer change these keys.
 Outcome<bool> may_hand_over_prefixes(const InviteSatellite& command, Context context) {
-  if (!command.name) return true;
-  const auto keys = unsupported_keys(command, context.access);
+  std::set<std::string> keys;
   // Errors are left to the invitation itself to report.
-  if (!keys || keys->empty()) return true;
-  context.output.note(fmt::format(
-      "A satellite cannot hold lists, streams or field TTLs under its write prefixes: {}\n"
-      "Rename or delete these keys first. Otherwise the satellite cannot download its prefix, and "
-      "you must remove it again to change them.",
-      some_names(*keys)));
+  [[maybe_unused]] const auto searched = find_invited_keys(command, context.access, keys);
+  warn_of_unsupported(keys, context.output);
+  // A shared invitation only warns, because its hosts may all have other names.
+  if (keys.empty() || !command.name) return true;
   return agreed(command.has_yes, "Invite the host anyway?",
                 fmt::format("starling satellites invite {} --name {}{}", shell_word(command.scope),
                             shell_word(*command.name),
@@ -585,7 +664,7 @@ Command declare_satellite_wait() {
   starling set price:4711 1.99 && starling satellites wait shops
 
 Waits for the writes that this member has, and for the satellites that are connected to it or
-have just lost their link. All others are named.
+have just lost their link. All others are named. Write prefixes are not covered.
 
 Exits with 0 if every connected satellite has confirmed the writes, even if others are away.
 Exits with 1 after the timeout, if all are away, or if some are connected to another member. In
