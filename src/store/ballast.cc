@@ -242,8 +242,8 @@ int Ballast::grow_to(std::uint64_t size) const {
 // If the file system cannot reserve, there is no ballast.
 void Ballast::allocate() const {
   ::mkdir(inodes_in(directory_).c_str(), 0700);
-  reserve_inodes(inodes_in(directory_));
   if (lent_bytes() > 0) return regrow();
+  reserve_inodes(inodes_in(directory_));
   const std::scoped_lock lock{ballast_resizing};
   const auto full = full_bytes();
   if (bytes() >= full || measure().free_bytes < free_space_factor * full) return;

@@ -20,6 +20,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from loop_disk import LoopDisk  # noqa: E402
+from removals import stop_until_removed, wait_for_return  # noqa: E402
 from resp import ReplyError  # noqa: E402
 from side_by_side import side_by_side  # noqa: E402
 from timing import stretched  # noqa: E402
@@ -408,6 +409,18 @@ def start_without_inodes(cluster, disk):
     cluster.wait_linked().wait_equal()
 
 
+def return_without_inodes(cluster, disk):
+    """A member that was removed as absent saves a new key when it returns."""
+    a, b, _ = cluster.nodes
+    b.redis("SET", "kept", 1)
+    cluster.wait_equal()
+    old_id, = stop_until_removed(a, b)
+    disk.fill()
+    b.start()
+    wait_for_return(b, old_id)
+    equal(b.redis("GET", "kept"), b"1")
+
+
 def exceed_quota(cluster, disk):
     """Only a failed allocation tells the node that it has no space."""
     b = cluster["b"]
@@ -525,6 +538,8 @@ def main():
          functools.partial(start_without_new_files, cause="no free inodes")),
     ]
     side_by_side(checks, *(functools.partial(on_small_disk, *case, 2, kind=kind) for kind, *case in on_other_disks),
+                 functools.partial(on_small_disk, "a removed node returns and serves reads without free inodes",
+                                   return_without_inodes, 3, {"peers.forget_after": "5s"}, kind=DiskWithoutInodes),
                  *(functools.partial(on_small_disk, *case) for case in cases))
     checks.end()
 

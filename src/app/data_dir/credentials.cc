@@ -212,11 +212,12 @@ core::Result<std::optional<core::Bytes>> read_private(const fs::path& path) {
 // A full node must be able to rejoin, and the store leaves no byte free until its ballast is whole.
 core::Result<void> write_private(const fs::path& path, core::BytesView bytes) {
   constexpr int loans_max = 16;  // Others may take the space first, and so may the ballast.
-  constexpr std::size_t overhead_bytes = 16 * 1024;
   const store::Ballast ballast{path.parent_path().string()};
   int failure = write_by_draft(path, bytes);
   for (int loan = 0; store::is_disk_full(failure) && loan < loans_max; ++loan) {
-    if (!ballast.lend(bytes.size() + overhead_bytes)) break;
+    const bool has_lent_for_file = ballast.lend_for_new_file();
+    const bool has_lent_for_content = ballast.lend(bytes.size());
+    if (!has_lent_for_file && !has_lent_for_content) break;
     failure = write_by_draft(path, bytes);
   }
   if (failure == 0) return store::make_durable(path.parent_path());
